@@ -41,7 +41,7 @@ const COMMANDS: Record<string, string> = {
 /** The navigation entry to which each page belongs. */
 const PARENTS: Record<string, string> = {
 	members: 'members', member: 'members', approve: 'members', remove: 'members', change: 'members', history: 'history', back: 'history',
-	promote: 'members', demote: 'members', invite: 'members', reject: 'members', drain: 'members', undrain: 'members', bootstrap: 'members',
+	promote: 'members', demote: 'members', tag: 'members', invite: 'members', reject: 'members', drain: 'members', undrain: 'members', bootstrap: 'members',
 	contacts: 'contacts', 'invite-contact': 'contacts', 'accept-contact': 'contacts',
 	messages: 'messages', talk: 'messages', group: 'messages', admins: 'admins', revoke: 'admins', 'new-admin': 'admins', renew: 'admins', why: 'why',
 };
@@ -80,6 +80,7 @@ function Page({ route, status }: { route: string[]; status: Status }): JSX.Eleme
 		case 'remove':
 		case 'promote':
 		case 'demote':
+		case 'tag':
 		case 'change':
 		case 'back': return <ChangePage key={route.join()} route={route} status={status} />;
 		default: return <ClusterPage status={status} />;

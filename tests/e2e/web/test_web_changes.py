@@ -5,7 +5,8 @@ import pathlib
 import tempfile
 
 from lib.advice import Console
-from lib.members import start_joining
+from lib.members import invite, start_joining
+from lib.services import Service
 from lib.static_page import WithStaticPage, make_bundle
 from p2pos import strangers, wait_until
 
@@ -168,3 +169,112 @@ class Roles(WithStaticPage):
         self.assertEqual(count(), [200, 3])
         b.go("history")
         b.sees("table", "→ non-voting")
+
+
+class Description(WithStaticPage):
+    size = 3
+
+    def admin(self, *args: object) -> None:
+        self.cluster[0].ctl(*args, "--admin-key", f"@{self.cluster[0].admin_key}", "--yes")
+
+    def publish(self, done: str) -> None:
+        self.browser.js("await page.click('button.go')")
+        self.browser.sees("h1", done)
+
+    def assert_signed(self, peer_id: str, tags: dict[str, str]) -> None:
+        """Another node than the page's has verified the description, and uses it."""
+        first, witness = self.cluster[0], self.cluster[2]
+        current = first.ask("member.export")["hash"]
+        wait_until("the snapshot has spread", lambda: witness.ask("member.export")["hash"] == current)
+        snapshot = witness.ask("member.export")["snapshot"]
+        self.assertNotIn("kept", snapshot)
+        self.assertEqual(list(snapshot["description"]["body"]["admins"]), ["alice"])
+        self.assertEqual(next(m["tags"] for m in witness.ask("member.list")["members"] if m["peer_id"] == peer_id), tags)
+
+    def test_the_page_shows_changes_and_signs_the_description(self) -> None:
+        b, first, second, file = self.browser, self.cluster[0], self.cluster[1], self.cluster.dir / "cluster.json"
+        system_key, approver = first.dir / "admin" / "system.key", self.cluster.dir / "approver"
+        described = json.loads(first.ctl("cluster", "export").out)
+        described["admins"] = {"alice": first.ask("member.export")["snapshot"]["issuer_peer_id"]}
+        described["services"] = {"db": {"non_voting": ["role=worker"]}}
+        file.write_text(json.dumps(described))
+        self.admin("cluster", "apply", file)
+        second.configure(node={"name": "fra1-b", "tags": {"role": "web", "zone": "a"}})
+        second.ctl("node", "reload")
+        self.open(make_bundle(first, first.addr))
+        self.connect()
+        b.sees("h1", "no admin has granted")
+        b.go("members")
+        b.sees(".members .warning", "Not granted: role=web, zone=a")
+        b.misses(".tag")
+        b.check_layout("claims")
+
+        def change(label: str, shown: str) -> None:
+            b.go(f"member/{second.peer_id}")
+            b.js("await page.click(`[aria-label='${label}']`)", label=label)
+            b.sees("dl", shown)
+
+        change("Grant… role=web", "To grantfra1-b: tag role=web")
+        self.publish("are up to date.")
+        b.go(f"member/{second.peer_id}")
+        b.sees(".grants .soft", "granted")
+        b.check_layout("tags")
+        # JavaScript sorts these two keys as numbers.
+        b.js("await page.fill('#tags', '9=a/b, 10=\"c\"'); await page.click('.add button')")
+        b.sees("dl", 'tag 10="c"')
+        self.publish("are up to date.")
+        tags = {"9": "a/b", "10": '"c"', "role": "web"}
+        self.assert_signed(second.peer_id, tags)
+        change("Deny… zone=a", "To denyfra1-b: claim to zone=a")
+        b.sees(".command", "member tag")
+        b.check_layout("deny")
+        Console(first).type(b.js("return page.textContent('.command code')"))
+        b.sees("h1", "are up to date.")
+        change("Remove… 9=a/b", "To withdrawfra1-b: tag 9=a/b")
+        self.publish("are up to date.")
+        self.assert_signed(second.peer_id, {"10": '"c"', "role": "web"})
+        b.go("history")
+        b.sees("tr:has-text('fra1-b −tag 9=a/b')", "alice")
+        b.check_layout("tag-history")
+        b.js("await page.click('.lists a')")
+        b.sees("dl", "To grantfra1-b: tag 9=a/b")
+        self.publish("The membership was rolled back.")
+        self.assert_signed(second.peer_id, tags)
+
+        # The description of an approver's snapshot has two parts, which the page must not report as changes.
+        first.ctl("admin", "new", "--approver", "--cluster", first.config["cluster_id"], "--out", approver, "--system-key", f"@{system_key}")
+        worker, other = start_joining(self.cluster, invite(first, "--non-voting", "--tag", "role=worker", "--uses", "2")[0], 2)
+        b.go("members")
+        b.js("await page.locator('.ask >> nth=1').waitFor()")
+        first.ctl("member", "approve", worker.peer_id, "--admin-key", f"@{approver}/admin.key", "--yes")
+        b.go(f"change/+{other.peer_id}")
+        b.sees("dl", "tag role=worker")
+        self.assertEqual(b.js("return page.locator('dl div').count()"), 2)
+        self.publish("is a member.")
+        self.assert_signed(worker.peer_id, {"role": "worker"})
+        self.assert_signed(other.peer_id, {"role": "worker"})
+
+        b.go("renew")
+        b.js("await page.fill('[name=system-key]', key); await page.click('button.go')", key=system_key.read_text())
+        b.js("await page.click('text=Sign the membership again')")
+        b.sees(".lead", "The current snapshot contains the new proof.")
+        self.assert_signed(second.peer_id, tags)
+
+        # A revocation passes on an earlier snapshot, whose description must replace the one of the revoked admin.
+        stolen = self.cluster.dir / "stolen"
+        first.ctl("admin", "new", "--cluster", first.config["cluster_id"], "--out", stolen, "--system-key", f"@{system_key}")
+        first.ctl("member", "tag", second.peer_id, "role=db", "--admin-key", f"@{stolen}/admin.key", "--yes")
+        b.go(f"revoke/{first.ask('member.export')['snapshot']['issuer_peer_id']}")
+        b.js("await page.selectOption('select', { index: 1 })")
+        b.sees("dl", "To withdrawfra1-b: tag role=db")
+        b.js("await page.fill('[name=system-key]', key)", key=system_key.read_text())
+        self.publish("is revoked.")
+        self.assert_signed(second.peer_id, tags)
+
+        b.go("admins")
+        b.sees(".admins b", "alice")
+        service = Service(self, "db")
+        service.add(first, "running")
+        b.go("service/db")
+        b.sees(".lead", "Non-voting members that may be candidates: role=worker.")
+        self.assertEqual(b.js("return wrong"), [])

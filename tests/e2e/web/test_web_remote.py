@@ -238,10 +238,9 @@ class Connection(WithStaticPage):
             node.kill()
             self.addCleanup(node.start)
         b.sees("h1", "Cannot connect to any server of demo.")
-        third.start()
-        self.assertEqual(len(third.members()), 3)
         self.fill(place=third.addr)
-        b.js("await page.click('text=Use this address')")
+        b.js("await page.click('text=Use this address')")  # first, because the page may find the server by itself
+        third.start()
         b.sees(".lead", "Only 1 of 4 members is online")
         self.assertEqual(len(third.members()), 4)
 

@@ -8,6 +8,7 @@ import {
 	base64, Fault, type Instant, idOf, instant, isSigned, keyOf, type KeyPair, keyPairText, publicKeyText, readKeyPair, readPublicKey, SECOND, sha256Hex, sign,
 	timeText, unbase64, utf8,
 } from './canon';
+import { type Description, descriptionText } from './description';
 import { type Entry, entryOf, isVoter, peerOf } from '../model/roles';
 
 const MEMBERS_MAX = 16_384; // p2posd refuses a larger snapshot
@@ -247,6 +248,9 @@ export interface Document {
 	basis?: Document;
 	reset?: Reset;
 	chain?: Chain;
+	description?: { body: Description; sig: string };
+	/** Unsigned: the description that the node uses because the snapshot lacks one. */
+	kept?: Description;
 }
 
 /** A snapshot that has been verified, or signed by this page. No other code creates one. */
@@ -295,9 +299,16 @@ export function prevails(a: Snapshot, b: Snapshot): boolean {
 function readBasis(of: unknown, d: Document, at: Instant, system: Uint8Array, now: Instant): Document {
 	const o = fieldsOf(of), listVoters = (x: Document): string => x.members.filter(isVoter).join();
 	// Without a basis of its own, it verifies only under a full proof.
-	const basis = o && verifySnapshot({ ...o, basis: null, reset: null, chain: null }, d.cluster_id, system, now);
+	const basis = o && verifySnapshot({ ...o, basis: null, reset: null, chain: null, kept: null }, d.cluster_id, system, now);
 	if (!basis || basis.at >= at || listVoters(basis.document) !== listVoters(d)) throw new Fault('proof_limited', 'An approver key cannot change the voting members.');
 	return basis.document;
+}
+
+/** Like a chain, a description that the issuer has not signed is dropped, and the snapshot stays valid. */
+function readDescription(o: Fields, d: Document, hash: string, issuer: Uint8Array): void {
+	const signed = fieldsOf(o.description) ?? {}, body = fieldsOf(signed.body), sig = textOf(signed, 'sig'), kept = fieldsOf(o.kept);
+	if (body && isSigned(descriptionText(d, hash, body), sig, issuer)) d.description = { body, sig };
+	if (kept && !(d.description && (d.basis ?? d).description)) d.kept = kept;
 }
 
 /** Throws a Fault unless the snapshot verifies under the system key. Use periodOf() to check whether its proof is
@@ -327,13 +338,14 @@ export function verifySnapshot(of: unknown, cluster: string, system: Uint8Array,
 	const hash = sha256Hex(snapshotText(d)), reset = readReset(o.reset, cluster, system), chain = readChain(o.chain, cluster, hash, issuerKey);
 	if (reset) d.reset = reset;
 	if (chain) d.chain = chain;
+	readDescription(o, d, hash, issuerKey);
 	if (isVoid(d, at, hash)) throw new Fault('reset', 'The snapshot was invalidated with the system key.');
 	return { document: d, at, hash };
 }
 
 /** Signs the successor of `base`, as `p2posctl member sign` does. `base` is null for the first snapshot of a
  * cluster. */
-export function signSnapshot(members: Entry[], base: Snapshot | null, admin: { key: KeyPair; proof: Proof }, now: Instant): Snapshot {
+export function signSnapshot(members: Entry[], base: Snapshot | null, admin: { key: KeyPair; proof: Proof }, now: Instant, description: Description | null = null): Snapshot {
 	const { key, proof } = admin, issuer = idOf(key.public), cluster = proof.cluster_id;
 	if (base && base.at > now + CLOCK_SLACK) throw new Fault('clock', 'The clock of this computer is behind: the current snapshot has a later issue time.');
 	const at = base && base.at >= now ? base.at + 1n : now;
@@ -353,6 +365,7 @@ export function signSnapshot(members: Entry[], base: Snapshot | null, admin: { k
 	chain.sig = sign(chainText(cluster, hash, chain), key);
 	if (base?.document.reset) d.reset = base.document.reset;
 	d.chain = chain;
+	if (description) d.description = { body: description, sig: sign(descriptionText(d, hash, description), key) };
 	return { document: d, at, hash };
 }
 

@@ -193,6 +193,11 @@ export const operationsEn = {
 		unconfirmed: 'It takes no services or leases, but it is not confirmed that you can stop it safely.',
 		confirm: 'Wait until it is safe to stop',
 	},
+	authored: {
+		drained: (user: string, server: string): string => `Drained by ${user} on ${server}.`,
+		paused: (user: string, server: string): string => `Paused by ${user} on ${server}.`,
+		stopped: (user: string, server: string): string => `Stopped by ${user} on ${server}.`,
+	},
 	undraining: {
 		label: 'Undrain', question: (name: string): string => `Return ${name} to service?`, done: (name: string): string => `${name} is in service.`,
 		effect: 'The server becomes a standby again. A service that is set to fail back may move to it. Quorum is not affected.',
@@ -415,6 +420,11 @@ export const operationsZh: typeof operationsEn = {
 		safeToStop: '可以安全停止。',
 		unconfirmed: '它不再接管服务和租约，但尚未确认可以安全停止。',
 		confirm: '等待至可以安全停止',
+	},
+	authored: {
+		drained: (user, server) => `由 ${user} 在 ${server} 上排空。`,
+		paused: (user, server) => `由 ${user} 在 ${server} 上暂停。`,
+		stopped: (user, server) => `由 ${user} 在 ${server} 上停止。`,
 	},
 	undraining: {
 		label: '取消排空', question: (name) => `让 ${name} 恢复服务？`, done: (name) => `${name} 已恢复服务。`,

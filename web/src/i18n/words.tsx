@@ -9,6 +9,7 @@ import { remoteEn, remoteZh } from './remote-words';
 import { operationsEn, operationsZh } from './operation-words';
 import { messagesEn, messagesZh } from './message-words';
 import { contactsEn, contactsZh } from './contact-words';
+import { descriptionEn, descriptionZh } from './description-words';
 import { parts, type Unit } from '../model/time';
 
 type Text = ComponentChildren;
@@ -285,6 +286,7 @@ const en = {
 	remote: remoteEn,
 	talk: messagesEn,
 	contacts: contactsEn,
+	description: descriptionEn,
 };
 export type Words = typeof en;
 
@@ -577,6 +579,7 @@ const zh: Words = {
 	remote: remoteZh,
 	talk: messagesZh,
 	contacts: contactsZh,
+	description: descriptionZh,
 };
 
 /** Returns the text that describes an error. */

@@ -12,6 +12,8 @@ export interface Draft {
 	back?: string;
 	/** A promotion or demotion, which is likewise a change of its own. */
 	role?: { id: Id; voting: boolean };
+	/** Likewise, the tags to grant to one member, and those to withdraw or deny. */
+	tags?: { id: Id; set: string[]; remove: string[] };
 }
 export const NO_DRAFT: Draft = { add: [], remove: [] };
 
@@ -22,12 +24,14 @@ export function readDraft(route: string[]): Draft {
 	if (at === 'back') return { add: [], remove: [], back: id };
 	if (at === 'promote' || at === 'demote') return { add: [], remove: [], role: { id, voting: at === 'promote' } };
 	const those = (sign: string): Id[] => [...new Set(route.slice(1).filter((x) => x.startsWith(sign)).map((x) => x.slice(1)))];
+	if (at === 'tag') return { add: [], remove: [], tags: { id, set: those('+'), remove: those('-') } };
 	return { add: those('+'), remove: those('-') };
 }
 
 /** Returns the URL of a page with this draft. */
 export const draftLink = (d: Draft, page = 'change'): string => ['#', page, ...d.add.map((id) => `+${id}`), ...d.remove.map((id) => `-${id}`)].join('/');
-export const isEmpty = (d: Draft): boolean => !d.back && !d.role && !d.add.length && !d.remove.length;
+export const tagLink = (id: Id, sign: '+' | '-', tags: string[]): string => ['#/tag', id, ...tags.map((tag) => sign + encodeURIComponent(tag))].join('/');
+export const isEmpty = (d: Draft): boolean => !d.back && !d.role && !d.tags && !d.add.length && !d.remove.length;
 
 /** Adds the addition or removal of a peer to the draft, or undoes it if the draft already contains it. */
 export function toggled(d: Draft, what: 'add' | 'remove', id: Id): Draft {
@@ -75,6 +79,7 @@ export function commandFor(d: Draft, asking: Id[], force = false): string {
 	const flag = force ? ' --force' : '', add = d.add.map(quote);
 	if (d.back) return `p2posctl member rollback ${quote(d.back.slice(0, 12))} ${KEY}${flag}`;
 	if (d.role) return `p2posctl member role ${d.role.voting ? 'voting' : 'non-voting'} ${head(d.role.id)} ${KEY}${flag}`;
+	if (d.tags) return ['p2posctl member tag', head(d.tags.id), ...d.tags.set.map(quote), ...d.tags.remove.map((tag) => `--remove ${quote(tag)}`), KEY + flag].join(' ');
 	if (!add.length) return `p2posctl member remove ${d.remove.map(head).join(' ')} ${KEY}${flag}`;
 	if (!d.remove.length) return `p2posctl member ${d.add.every((id) => asking.includes(id)) ? `approve ${d.add.map(head).join(' ')}` : `add ${add.join(' ')}`} ${KEY}${flag}`;
 	const changes = [...add.map((id) => `--add ${id}`), ...d.remove.map((id) => `--remove ${quote(id)}`)].join(' ');

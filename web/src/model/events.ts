@@ -37,6 +37,7 @@ function identify(e: ClusterEvent): { subject: string; outcome: string } | null 
 	if (e.what === 'down' || e.what === 'stopped') return { subject: `presence ${e.peer_id ?? ''}`, outcome: 'down' };
 	if (e.what === 'drained' || e.what === 'undrained') return { subject: `drain ${e.peer_id ?? ''}`, outcome: e.what };
 	if (e.what === 'addr_change') return { subject: `address ${e.peer_id ?? ''}`, outcome: e.address ?? '' };
+	if (e.method || e.what === 'holder_failed') return null;
 	if (e.subject) return { subject: `${e.what ?? ''} ${e.subject} ${e.token ?? ''}`, outcome: '' };
 	return null;
 }

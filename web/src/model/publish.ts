@@ -3,6 +3,7 @@
  * system key. */
 import type { Id } from '../rpc/answers';
 import { Fault, type Instant, type KeyPair, now } from '../crypto/canon';
+import { descriptionOf } from '../crypto/description';
 import { type Admin, type Backend, Refused } from '../rpc/backend';
 import { planRevocation, type Revocation, signRevocation } from './revoke';
 import { type Snapshot, readVoid, verifySnapshot } from '../crypto/signed';
@@ -62,12 +63,13 @@ export interface Published {
 }
 
 /** Publishes `members` as the successor of `base`, or as the first snapshot. Returns the snapshot as read back from
- * the node. `accepted` are the reasons for a refusal that the user has seen and chosen to override. */
-export async function publish(backend: Backend, admin: Admin, base: Snapshot | null, members: Id[], accepted: string[] = []): Promise<Published> {
+ * the node. `accepted` are the reasons for a refusal that the user has seen and chosen to override. The
+ * description stays as it is unless another is given. */
+export async function publish(backend: Backend, admin: Admin, base: Snapshot | null, members: Id[], accepted: string[] = [], description = descriptionOf(base?.document)): Promise<Published> {
 	await admin.compare?.();
 	const held = base ? await readSnapshot(backend, admin) : await readCurrent(backend, admin);
 	if (held && held.hash !== base?.hash) throw new ConcurrentChange(held);
-	const next = admin.sign(members, held);
+	const next = admin.sign(members, held, description);
 	const isConfirmed = await send(backend, admin, next, held, accepted);
 	const after = await readSnapshot(backend, admin);
 	if (after.hash === held?.hash) throw new Fault('lost', 'The node reported that it accepted the snapshot, but still has the previous one.');

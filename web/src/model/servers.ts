@@ -16,7 +16,10 @@ const urgency = (m: Member): number => (m.voting ? 3 : 0) + (m.drained_at || m.r
 /** Voters first. Within each role, offline servers come first, then those in maintenance, then the others. */
 export const sortServers = (members: Member[]): Member[] => [...members].sort((a, b) => urgency(b) - urgency(a) || compareText(displayName(a), displayName(b)));
 
-export const tagsOf = (m: Member): string[] => Object.entries(m.tags).map(([key, value]) => `${key}=${value}`);
+const listPairs = (tags: Member['tags'] = {}): string[] => Object.entries(tags).map(([key, value]) => `${key}=${value}`);
+/** The tags that an admin has granted. */
+export const tagsOf = (m: Member): string[] => listPairs(m.tags);
+export const claimsOf = (m: Member): string[] => listPairs(m.claimed_tags);
 
 /** Each tag with its number of servers, the most common first. */
 export function countTags(members: Member[]): [tag: string, servers: number][] {

@@ -6,6 +6,7 @@ import { adminsOf, canSign, createdAdmins, daysLeft, judgeAdmin, type Validity }
 import type { Id, Status } from '../rpc/answers';
 import { BackendContext, usePolling } from '../rpc/polling';
 import { type Instant, instant, now } from '../crypto/canon';
+import { descriptionOf, findAdminName, listChanges } from '../crypto/description';
 import { quote } from '../model/commands';
 import type { Admin, Backend } from '../rpc/backend';
 import { difference } from '../model/draft';
@@ -20,7 +21,7 @@ import { canonical, peersOf } from '../crypto/signed';
 import { isOutdated } from '../model/verdict';
 import { faultText, useWords } from '../i18n/words';
 import { Headline, Why } from './cluster';
-import { NewRoles, People } from './effect';
+import { DescriptionChanges, NewRoles, People } from './effect';
 import { SaveBundle } from './renew';
 import { SystemKey } from './system-key';
 
@@ -73,26 +74,27 @@ export function AdminsPage({ status }: { status: Status }): JSX.Element {
 	if (isOutdated(status)) return <><Headline status={status} /><Why status={status} explain={null} /></>;
 	if (!history || !held) return <Waiting failure={refused} />;
 
+	const description = descriptionOf(held);
 	const admins = lines.map((a) => {
 		const own = a.id === me?.id ? me.proof : createdAdmins.get(a.id);
-		return { ...a, validity: judgeAdmin(a.isRevoked, record.get(a.id), own, at) };
+		return { ...a, name: findAdminName(description, a.id), validity: judgeAdmin(a.isRevoked, record.get(a.id), own, at) };
 	}).sort((a, b) => Number(canSign(b.validity)) - Number(canSign(a.validity)));
 	const isSignerRevoked = admins.some((a) => a.isCurrent && a.isRevoked);
 	return (
 		<>
 			<h1>{w.adminsHead(admins.filter((a) => canSign(a.validity)).length)}</h1>
-			<p class="lead">{proof && !isSignerRevoked ? w.proofLeft(short(proof.peer_id), proof.days_left) : null} {w.recordLead}</p>
+			<p class="lead">{proof && !isSignerRevoked ? w.proofLeft(findAdminName(description, proof.peer_id) ?? short(proof.peer_id), proof.days_left) : null} {w.recordLead}</p>
 			<table class="admins">
 				<thead><tr><th scope="col">{w.adminCol}</th><th scope="col">{w.untilCol}</th><th scope="col" class="n hide">{w.listsCol}</th><th scope="col" class="hide">{w.lastSigned}</th><td /></tr></thead>
 				<tbody>{admins.map((a) => (
 					<tr key={a.id}>
-						<th scope="row" class="wrap"><code title={a.id}>{short(a.id)}</code>{a.id === me?.id ? <small>{w.you}</small> : connected.includes(a.id) ? <small>{w.ops.connected}</small> : null}
+						<th scope="row" class="wrap">{a.name ? <><b>{a.name}</b> </> : null}<code title={a.id}>{short(a.id)}</code>{a.id === me?.id ? <small>{w.you}</small> : connected.includes(a.id) ? <small>{w.ops.connected}</small> : null}
 							{createdAdmins.has(a.id) ? <small>{w.ops.createdHere}</small> : null}{a.isCurrent ? <small>{w.signedThis}</small> : null}
 							{record.get(a.id)?.role === 'approver' ? <small>{w.roles.approver}</small> : null}</th>
 						<td><ProofValidity of={a.validity} at={at} /></td>
 						<td class="n soft hide">{a.lists.length}</td>
 						<td class="soft hide">{a.lists[0] ? w.ago(w.span(at - Date.parse(a.lists[0].issued_at))) : ''}</td>
-						<td class="n">{a.isRevoked ? null : <Action to={`revoke/${a.id}`} of={short(a.id)} isSmall>{w.revoke}</Action>}</td>
+						<td class="n">{a.isRevoked ? null : <Action to={`revoke/${a.id}`} of={a.name ?? short(a.id)} isSmall>{w.revoke}</Action>}</td>
 					</tr>
 				))}</tbody>
 			</table>
@@ -158,7 +160,8 @@ function RevokeHere({ id, since, backend, admin, status, onSent }: { id: Id; sin
 	return (
 		<>
 			{found.plan.hasSuccessors ? <p class="alert">{w.heirs}</p> : null}
-			<dl><People of={added} label={w.joins} /><People of={removed} label={w.leaves} /><NewRoles of={compareRoles(peersOf(found.held), peersOf(found.stands))} /></dl>
+			<dl><People of={added} label={w.joins} /><People of={removed} label={w.leaves} /><NewRoles of={compareRoles(peersOf(found.held), peersOf(found.stands))} />
+				<DescriptionChanges of={listChanges(found.held.document, descriptionOf(found.stands.document))} /></dl>
 			<SystemKey admin={admin} button={w.revokeNow} use={(system) => revoke(backend, admin, id, found, system).finally(onSent)} />
 		</>
 	);

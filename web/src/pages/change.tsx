@@ -16,13 +16,15 @@ import { Signing } from './sign';
 
 function paramsOf(d: Draft): Params {
 	if (d.back) return { rollback: d.back };
+	if (d.tags) return { tag: d.tags.id, set_tags: d.tags.set, remove_tags: d.tags.remove };
 	if (d.role) return { [d.role.voting ? 'promote' : 'demote']: [d.role.id] };
 	return { ...(d.add.length ? { add: d.add } : {}), ...(d.remove.length ? { remove: d.remove } : {}) };
 }
 
 /** Returns the confirmation question for a draft, and the message that is shown after the change. */
 function ask(w: Words, d: Draft, isFirst: boolean): { question: ComponentChildren; done: ComponentChildren } {
-	const [id = ''] = [...d.add, ...d.remove], who = <b>{nameOf(d.role?.id ?? id)}</b>, role = w.roles.name(d.role?.voting);
+	const [id = ''] = [...d.add, ...d.remove], who = <b>{nameOf((d.role ?? d.tags)?.id ?? id)}</b>, role = w.roles.name(d.role?.voting);
+	if (d.tags) return { question: w.description.question(who), done: w.description.done(who) };
 	if (d.role) return { question: w.roles.question(who, role), done: w.roles.done(who, role) };
 	if (isFirst) return { question: w.ops.firstQuestion(d.add.length), done: w.ops.firstDone };
 	if (d.back) return { question: w.goBack(d.back.slice(0, 8)), done: w.isBack };
@@ -32,8 +34,8 @@ function ask(w: Words, d: Draft, isFirst: boolean): { question: ComponentChildre
 
 export function ChangePage({ route, status }: { route: string[]; status: Status }): JSX.Element {
 	const w = useWords();
-	const backend = useContext(BackendContext), draft = readDraft(route);
-	const { data: plan, refused } = usePolling('member.plan', 2000, isEmpty(draft) ? null : paramsOf(draft));
+	const backend = useContext(BackendContext), draft = readDraft(route), subject = draft.role ?? draft.tags;
+	const { data: plan, refused } = usePolling('member.plan', 2000, isEmpty(draft) ? null : paramsOf(draft), status.cluster.snapshot?.hash);
 	const members = (plan?.draft as { members: Entry[] } | undefined)?.members;
 	const check = usePolling('node.check', 2000, plan?.changed && members ? { operation: 'publish', members } : null);
 	const asking = usePolling('member.pending', 3000).data?.pending ?? [];
@@ -41,13 +43,14 @@ export function ChangePage({ route, status }: { route: string[]; status: Status 
 	learn(asking);
 
 	if (isEmpty(draft)) return <><h1>{w.noChange}</h1><p class="lead"><a href="#/members">{w.nav.members}</a></p></>;
-	if (draft.role && !status.members.some((m) => m.peer_id === draft.role?.id)) return <h1>{w.notAMember(<b>{nameOf(draft.role.id)}</b>)}</h1>;
+	if (subject && !status.members.some((m) => m.peer_id === subject.id)) return <h1>{w.notAMember(<b>{nameOf(subject.id)}</b>)}</h1>;
 	if (refused && !plan) return <><h1>{question}</h1><p class="lead">{w.cannot(faultText(w, refused))}</p></>;
 	if (!plan) return <p class="lead">{w.loading}</p>;
 	// p2posctl also refuses to sign with a skewed clock.
-	const needsForce = check.data?.safe === false || plan.warnings.some((x) => x.type === 'clock_skew');
+	const needsForce = check.data?.safe === false || plan.warnings.some((x) => x.type === 'clock_skew' || x.type === 'service_stops');
 	const isChecked = !plan.changed || Boolean(check.data ?? check.refused);
-	const command = isChecked ? <Command>{commandFor(draft, asking.map((p) => p.peer_id), needsForce)}</Command> : <p class="soft">{w.ops.checking}</p>;
+	const hasComma = draft.tags && [...draft.tags.set, ...draft.tags.remove].some((tag) => tag.includes(','));
+	const command = hasComma ? <p class="lead">{w.description.needsFile}</p> : isChecked ? <Command>{commandFor(draft, asking.map((p) => p.peer_id), needsForce)}</Command> : <p class="soft">{w.ops.checking}</p>;
 	if (backend?.admin) return <Signing backend={backend} admin={backend.admin} {...{ draft, plan, status, question, done, command }} />;
 	if (!plan.changed) return <h1>{done}</h1>;
 	return (

@@ -13,6 +13,7 @@ const MORE = 50; // events per click
 
 function describeEvent(w: Words, e: ClusterEvent): ComponentChildren {
 	if (e.outage) return w.event.afterOutage(e.name ?? nameOf(e.peer_id ?? ''), e.outage.servers, w.span(e.outage.ms));
+	if (e.author && e.kind === 'presence') return <bdi lang="en">{getSentence(e)}</bdi>;
 	return (w.diagnoses ? translateEvent(w, e) : null) ?? getSentence(e);
 }
 

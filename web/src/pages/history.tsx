@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The membership history: the earlier snapshots, the changes of each, and rollback. */
 import { Fragment, type JSX } from 'preact';
+import { useMemo } from 'preact/hooks';
 import type { StoredSnapshot, Id, Status } from '../rpc/answers';
 import { usePolling } from '../rpc/polling';
 import { difference } from '../model/draft';
@@ -8,6 +9,7 @@ import { useDocuments } from '../model/snapshots';
 import { nameOf, short } from '../model/names';
 import { Action, Section } from '../components/parts';
 import { compareRoles } from '../model/roles';
+import { descriptionOf, findAdminName, listChanges } from '../crypto/description';
 import { generationOf } from '../crypto/signed';
 import { useWords } from '../i18n/words';
 
@@ -16,13 +18,16 @@ const COMPARED_MAX = 500; // members; larger snapshots are not fetched for compa
 function Change({ list, before, lists }: { list: StoredSnapshot; before: StoredSnapshot | undefined; lists: ReturnType<typeof useDocuments> }): JSX.Element {
 	const w = useWords();
 	const now = lists.get(list.hash), then = before && lists.get(before.hash);
+	const changes = useMemo(() => (now && then && !now.kept ? listChanges(then, descriptionOf(now)) : []), [now, then]);
 	if (!before) return <>{now?.chain?.prev ? '' : w.first}</>;
 	if (!now || !then) return <></>;
 	const { added, removed } = difference(then.members, now.members);
 	const say = (sign: string, ids: Id[]): string[] => ids.map((id) => `${sign}${nameOf(id)}`);
 	const { promoted, demoted } = compareRoles(then.members, now.members);
 	const roles = [...promoted, ...demoted].map((id) => `${nameOf(id)} → ${w.roles.name(promoted.includes(id))}`);
-	const all = [...say('+', added), ...say('−', removed), ...roles], shown = all.slice(0, 8);
+	const grants = changes.filter((c) => !removed.includes(c.peer_id ?? ''))
+		.map((c) => [c.service ?? (c.peer_id && nameOf(c.peer_id)), `${c.action === 'add' ? '+' : '−'}${c.kind === 'denial' ? w.description.formerDenial : w.description.kinds[c.kind] ?? c.kind}`, c.value].filter(Boolean).join(' '));
+	const all = [...say('+', added), ...say('−', removed), ...roles, ...grants], shown = all.slice(0, 8);
 	if (!all.length) return <>{generationOf(now) > generationOf(then) ? w.keyReplaced : w.same}</>;
 	return <>{shown.map((name, i) => <Fragment key={name}><span class="whole">{name}{i < shown.length - 1 ? ',' : ''}</span> </Fragment>)}{all.length > shown.length ? `… ${all.length}` : ''}</>;
 }
@@ -34,7 +39,7 @@ export function HistoryPage({ status }: { status: Status }): JSX.Element {
 	const documents = useDocuments(lists.filter((l) => l.members <= COMPARED_MAX).map((l) => l.hash));
 	const now = Date.parse(status.generated_at);
 	const age = (l: StoredSnapshot): string => w.span(now - Date.parse(l.issued_at));
-	const current = lists.find((l) => l.current);
+	const current = lists.find((l) => l.current), description = descriptionOf(documents.get(current?.hash ?? ''));
 	// No valid snapshot builds on an invalidated one.
 	const findBase = (l: StoredSnapshot, i: number): StoredSnapshot | undefined => lists.slice(i + 1).find((x) => l.revoked || !x.revoked);
 	if (!history) return <p class="lead">{w.loading}</p>;
@@ -52,7 +57,7 @@ export function HistoryPage({ status }: { status: Status }): JSX.Element {
 						<th scope="row"><time dateTime={l.issued_at} title={l.issued_at}>{w.ago(age(l))}</time><span class="id hide">{l.hash.slice(0, 8)}</span></th>
 						<td class="n">{l.members}</td>
 						<td class="wrap"><Change list={l} before={findBase(l, i)} lists={documents} /></td>
-						<td class="hide"><code>{short(l.issuer_peer_id)}</code></td>
+						<td class="hide">{findAdminName(description, l.issuer_peer_id) ?? <code>{short(l.issuer_peer_id)}</code>}</td>
 						<td class="n">{l.current || l.revoked ? <span class="soft">{l.current ? w.current : w.invalidated}</span> : <Action to={`back/${l.hash}`} isSmall>{w.back}</Action>}</td>
 					</tr>
 				))}</tbody>

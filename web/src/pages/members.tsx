@@ -7,10 +7,11 @@ import { BackendContext, usePolling } from '../rpc/polling';
 import { type Draft, draftLink, isEmpty, readDraft, toggled } from '../model/draft';
 import { useHistory } from '../model/histories';
 import { displayName, nameOf, short } from '../model/names';
+import { AuthorNote } from '../components/authorship';
 import { Action, Axis, Band, Section, seen, PeerName } from '../components/parts';
 import { hasRoles } from '../model/roles';
 import { navigate } from '../route';
-import { endpoint, isMissed, tagsOf } from '../model/servers';
+import { endpoint, isMissed } from '../model/servers';
 import { canonical } from '../crypto/signed';
 import { ms } from '../model/time';
 import { named } from '../model/daemon-text';
@@ -20,6 +21,7 @@ import { PendingRequests, useChangeLink } from './change';
 import { listHeld } from './cluster';
 import { Events } from './events';
 import { ServerFilter } from './filter';
+import { MemberTags, TagList } from './tags';
 
 const ROWS_AT_FIRST = 100;
 
@@ -93,7 +95,7 @@ export function MembersPage({ status, route }: { status: Status; route: string[]
 								{m.paths.filter((p) => p.state === 'down').map((p) => <div key={p.address}><b>{w.networkDown(p.network)}</b></div>)}</td>
 							<td class="soft hide">{m.version}</td>
 							<td class="soft hide">{m.relay_peer_id ? w.through(nameOf(m.relay_peer_id)) : endpoint(m.address)}</td>
-							<td class="soft wrap hide">{tagsOf(m).join(', ')}</td>
+							<td class="soft wrap hide"><TagList m={m} /></td>
 							<td class="n"><DrainButton m={m} isSmall />{' '}
 								{draft.remove.includes(m.peer_id) ? <span class="soft">{w.leaves}</span> : <Action to={linkTo('remove', m.peer_id)} of={displayName(m)} isSmall>{w.remove}</Action>}</td>
 						</tr>
@@ -123,17 +125,18 @@ export function MemberPage({ status, id }: { status: Status; id: Id }): JSX.Elem
 		[w.roundTrip, m.rtt_ms === null || m.state !== 'online' ? null : `${ms(m.rtt_ms)} ms`],
 		[w.networks, m.paths.length ? <PathList paths={m.paths} /> : null],
 		[w.version, m.version],
-		[w.tags, tagsOf(m).join(', ')],
 		[w.holds, held.join(', ')],
 	] as const;
 	return (
 		<>
 			<h1>{say(name)}</h1>
+			<AuthorNote action="drained" by={m.drained_by} />
 			{!explain || (m.state !== 'offline' && explain.cause !== 'online_relayed') ? null : !w.diagnoses ? <p class="lead">{named(explain.lines[0] ?? '')}</p>
 				: isMissed(m) ? <p class="lead">{w.event.down(name, w.reasons[explain.cause] ?? '')}</p> : null}
 			<Section title={w.availability}><Axis from={from} to={to} /><Band spans={history.spans.get(id) ?? []} from={from} to={to} /></Section>
 			<dl>{facts.map(([label, value]) => (value ? <div key={label}><dt>{label}</dt><dd>{value}</dd></div> : null))}</dl>
 			<p class="buttons"><DrainButton m={m} /><RoleButton m={m} /><Action to={linkTo('remove', id)}>{w.remove}</Action></p>
+			<MemberTags m={m} />
 			<Events events={events} sources={history.sources} isLoading={history.isLoading} status={status} limit={30} />
 		</>
 	);

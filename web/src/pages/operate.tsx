@@ -9,6 +9,7 @@ import { quote } from '../model/commands';
 import { moveTargets } from '../model/health';
 import { displayName, learn, nameOf } from '../model/names';
 import { compareText, endpoint } from '../model/servers';
+import { AuthorNote } from '../components/authorship';
 import { useWords } from '../i18n/words';
 import { useWorkloads } from '../model/workloads';
 import { Command } from '../components/parts';
@@ -79,7 +80,8 @@ export function PausePage({ status, name, verb }: { status: Status; name: string
 		<>
 			<h1>{text.question(name)}</h1>
 			<p class="lead">{text.effect}</p>
-			<Confirm operations={[{ label: text.label, method: `service.${verb}`, params: { service: name } }]} status={status} command={`p2posctl service ${verb} ${quote(name)}`} />
+			<AuthorNote action="paused" by={service.paused_by} />
+			<Confirm operations={[{ label: text.label, method: `service.${verb}`, params: { service: name, ...service.paused_by && { force: true } } }]} status={status} command={`p2posctl service ${verb} ${quote(name)}`} />
 		</>
 	);
 }
@@ -91,13 +93,14 @@ export function OrderPage({ status, name, verb }: { status: Status; name: string
 	const isChecked = verb === 'stop', check = usePolling('node.check', 2000, isChecked && service && !reply ? { operation: 'stop', service: name } : null);
 	if (!service) return <Outcome>{w.ops.unknownService(name)}</Outcome>;
 	if (reply) return <ServiceResult {...{ status, name, reply }} />;
-	const isDisabled = isChecked && isBlocked(check);
+	const isDisabled = isChecked && isBlocked(check), pausedBy = verb === 'restart' ? service.paused_by : undefined;
 	return (
 		<>
 			<h1>{text.question(name)}</h1>
 			<p class="lead">{text.effect}</p>
 			{isChecked ? <Consequences check={check} /> : null}
-			<Confirm operations={[{ label: text.label, method: `service.${verb}`, params: { service: name }, isDisabled }]} status={status} command={`p2posctl service ${verb} ${quote(name)}`} onReply={setReply} />
+			<AuthorNote action="stopped" by={service.stopped_by} /><AuthorNote action="paused" by={pausedBy} />
+			<Confirm operations={[{ label: text.label, method: `service.${verb}`, params: { service: name, ...verb !== 'stop' && (service.stopped_by ?? pausedBy) && { force: true } }, isDisabled }]} status={status} command={`p2posctl service ${verb} ${quote(name)}`} onReply={setReply} />
 		</>
 	);
 }

@@ -7,12 +7,14 @@ import { daysLeft } from '../model/admins';
 import type { Status } from '../rpc/answers';
 import { BackendContext } from '../rpc/polling';
 import { now, SECOND } from '../crypto/canon';
+import { descriptionOf, listChanges } from '../crypto/description';
 import type { Admin, Backend } from '../rpc/backend';
 import { useCurrentSnapshot } from '../model/snapshots';
 import { EquivalentCommand, Command, Section } from '../components/parts';
-import { publish, readSnapshot } from '../model/publish';
+import { ConcurrentChange, publish, readSnapshot } from '../model/publish';
 import { makeProof, peersOf } from '../crypto/signed';
 import { faultText, useWords } from '../i18n/words';
+import { DescriptionChanges } from './effect';
 import { Days, isDays, NewPassphrase, PROOF_SLACK, YEAR } from './new-admin';
 import { SystemKey } from './system-key';
 
@@ -74,7 +76,8 @@ function NextSteps({ backend, admin, isIn }: { backend: Backend; admin: Admin; i
 	};
 	const sign = act(async () => {
 		const base = await readSnapshot(backend, admin);
-		await publish(backend, admin, base, peersOf(base));
+		if (base.document.sig !== held?.sig) throw new ConcurrentChange(base);
+		await publish(backend, admin, base, peersOf(base), [], descriptionOf(held));
 		setSigned(true);
 	});
 	return (
@@ -82,6 +85,7 @@ function NextSteps({ backend, admin, isIn }: { backend: Backend; admin: Admin; i
 			{lacksIt ? (
 				<>
 					<p class="lead">{w.signAgainLead(held.admin_proof.valid_to.slice(0, 10))}</p>
+					{held.kept ? <dl><DescriptionChanges of={listChanges(held, held.kept)} /></dl> : null}
 					<p class="buttons"><button type="button" class="go" disabled={busy} onClick={sign}>{busy ? w.publishing : w.signAgain}</button></p>
 				</>
 			) : isSigned ? <p class="lead">{w.signedAgain}</p> : isIn ? null : <p class="lead">{w.remote.lookingLead}</p>}

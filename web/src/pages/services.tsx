@@ -2,13 +2,17 @@
 /** The table of services and leases, and the page of one service with its candidates and failovers. */
 import type { JSX } from 'preact';
 import type { Candidate, Service, Status } from '../rpc/answers';
+import { descriptionOf, listCandidates } from '../crypto/description';
 import { quote } from '../model/commands';
 import { named } from '../model/daemon-text';
 import { type LeaseRow, moveTargets, readyStandbys } from '../model/health';
 import { displayName, nameOf } from '../model/names';
 import { listFlaws, listProofNotes } from '../model/proofs';
+import { AuthorNote } from '../components/authorship';
 import { Action, Command, Section } from '../components/parts';
+import { hasRoles } from '../model/roles';
 import { compareText } from '../model/servers';
+import { useCurrentSnapshot } from '../model/snapshots';
 import { clockTime } from '../model/time';
 import { describeReason, describeVerdict } from '../model/verdict';
 import { useWords } from '../i18n/words';
@@ -179,6 +183,11 @@ export function ServiceSummary({ status, s }: { status: Status; s: Service }): J
 	);
 }
 
+function GrantedCandidates({ service }: { service: string }): JSX.Element | null {
+	const w = useWords(), words = listCandidates(descriptionOf(useCurrentSnapshot()), service);
+	return words && <p class="lead spaced">{w.description.candidates(named(words.join(', ')))}</p>;
+}
+
 export function ServicePage({ status, name }: { status: Status; name: string }): JSX.Element {
 	const w = useWords();
 	const s = useWorkloads().services.find((x) => x.service === name), now = Date.parse(status.generated_at);
@@ -188,12 +197,14 @@ export function ServicePage({ status, name }: { status: Status; name: string }):
 	return (
 		<>
 			<ServiceSummary status={status} s={s} />
+			<AuthorNote action="stopped" by={s.stopped_by} /><AuthorNote action="paused" by={s.paused_by} />
 			<p class="buttons"><Controls s={s} isSmall={false} /></p>
 			<Section title={w.ops.candidates}>
 				<table class="services">
 					<thead><tr><th scope="col">{w.server}</th><th scope="col">{w.ops.state}</th><th scope="col">{w.ops.lastRan}</th><th scope="col" class="n hide">{w.ops.priority}</th><td class="hide" /><td /></tr></thead>
 					<tbody>{candidates.map((c) => <CandidateRow key={c.peer_id} s={s} c={c} now={now} />)}</tbody>
 				</table>
+				{hasRoles(status) ? <GrantedCandidates service={name} /> : null}
 				{isUntested ? <><p class="lead spaced">{w.ops.untested}</p><Command>{`p2posctl service test ${quote(name)}`}</Command></> : null}
 			</Section>
 			<Copies candidates={candidates} holder={s.holder} />

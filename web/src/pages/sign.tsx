@@ -6,6 +6,7 @@ import type { Id, Plan, Status } from '../rpc/answers';
 import { usePolling } from '../rpc/polling';
 import { type Admin, type Backend, Refused } from '../rpc/backend';
 import { applied, difference, type Difference, type Draft, draftLink, listRefusals, needsConfirmation, majority, toggled } from '../model/draft';
+import { type Description, descriptionOf, listChanges } from '../crypto/description';
 import { readPast } from '../crypto/key-history';
 import { displayName, nameOf, short } from '../model/names';
 import { EquivalentCommand } from '../components/parts';
@@ -53,15 +54,21 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 	const own = { ...difference(before, after), ...compareRoles(before, after) };
 	const size = held?.document.members.length ?? 0;
 	const voters = { before: held?.document.members.filter(isVoter).length ?? 0, after: after.filter(isVoter).length };
+	// The description of a plan for another snapshot would undo the changes in between. The page lists the changes
+	// itself, because the node could omit some.
+	const planned = plan.draft as { base_hash: string; description?: Description }, isCurrent = planned.base_hash === (held?.hash ?? '');
+	const description = planned.description ?? descriptionOf(held?.document), changes = isCurrent ? listChanges(held?.document, description) : [];
 	const shown: Plan = {
-		...plan, ...own, members: { before: size, after: after.length }, voters, quorum: { before: majority(voters.before), after: majority(voters.after) },
+		...plan, ...own, description_changes: changes, members: { before: size, after: after.length }, voters, quorum: { before: majority(voters.before), after: majority(voters.after) },
 	};
 	// This snapshot can be newer than the status.
 	if (draft.role && !before.map(peerOf).includes(draft.role.id)) return <h1>{w.notAMember(<b>{nameOf(draft.role.id)}</b>)}</h1>;
 	const theirs = difference(peersOf(first), before);
-	if (Object.values(own).every((ids) => !ids.length)) {
+	const isPublished = took !== null && took.list.hash === held?.hash;
+	const mayDescribe = Boolean(draft.tags ?? draft.back) && !isPublished;
+	if (Object.values(own).every((ids) => !ids.length) && !(mayDescribe && changes.length)) {
 		// The node shows a change before a quorum has confirmed it.
-		if (busy) return <><h1>{question}</h1><p class="lead">{w.publishing}</p></>;
+		if (busy || (mayDescribe && !isCurrent)) return <><h1>{question}</h1><p class="lead">{busy ? w.publishing : w.loading}</p></>;
 		return (
 			<>
 				<h1>{done}</h1>
@@ -76,7 +83,7 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 		setBusy(true);
 		setFailed(null);
 		try {
-			const published = await publish(backend, admin, held, after, [...listRefusals(shown), ...refusal ? [refusal.reason] : []]), { list } = published;
+			const published = await publish(backend, admin, held, after, [...listRefusals(shown), ...refusal ? [refusal.reason] : []], description), { list } = published;
 			setTook(published);
 			setLists({ first: list, held: list, wanted });
 		} catch (e) {
@@ -100,8 +107,8 @@ export function Signing({ backend, admin, draft, plan, status, question, done, c
 			<form onSubmit={(e) => void go(e)}>
 				{grave ? <p><label>{w.typeNumber} <input class="number" inputMode="numeric" autocomplete="off" value={typed} onInput={(e) => { setTyped(e.currentTarget.value); }} /></label></p> : null}
 				<p class="buttons">
-					<button class="go" disabled={busy || (grave && typed.trim() !== String(after.length))}>{busy ? w.publishing : w.publish}</button>
-					{draft.back || draft.role || !held ? null : <a class="button" href={draftLink(draft, 'members')}>{w.changeMore}</a>}
+					<button class="go" disabled={busy || !isCurrent || (grave && typed.trim() !== String(after.length))}>{busy ? w.publishing : w.publish}</button>
+					{draft.back || draft.role || draft.tags || !held ? null : <a class="button" href={draftLink(draft, 'members')}>{w.changeMore}</a>}
 				</p>
 			</form>
 			{failed ? <p class="alert" role="alert">{faultText(w, failed)}</p> : null}

@@ -2,6 +2,7 @@
 /** The interface through which pages reach a node. It hides whether the page uses `p2posctl web` or libp2p. The
  * methods and their results are those of the control socket (proto/rpc/README.md). */
 import type { Answers, Id, Method, Params } from './answers';
+import type { Description } from '../crypto/description';
 import type { Messaging } from '../model/messaging';
 import type { Snapshot, Proof } from '../crypto/signed';
 
@@ -43,7 +44,7 @@ export interface Admin {
 	 * "". */
 	file(passphrase: string): Promise<string>;
 	/** Signs the successor of `base`, or the first snapshot (see signSnapshot). Throws a Fault on failure. */
-	sign(members: Id[], base: Snapshot | null): Snapshot;
+	sign(members: Id[], base: Snapshot | null, description: Description | null): Snapshot;
 	/** Sends a snapshot to the node, which propagates it. Throws a Fault (see checkPushed) or a Refused unless the
 	 * node applied it. */
 	push(list: Snapshot): Promise<void>;

@@ -135,9 +135,9 @@ export class Remote implements Backend {
 				if (!this.session) this.retry();
 			},
 			file: (passphrase) => bundleFile({ ...bundle, system, addresses: this.#listAddresses() }, passphrase),
-			sign: (members, base) => {
+			sign: (members, base, description) => {
 				if (base ? this.#isOld(base) : this.#newest) throw new Fault('old_list', 'This server has an outdated snapshot, so the page is switching to another one. Try again in a moment.');
-				return signSnapshot(members, base, bundle, now());
+				return signSnapshot(members, base, bundle, now(), description);
 			},
 			push: async (list) => {
 				checkPushed(await this.#request((session) => session.line.ask(PUSH, JSON.stringify(list.document), AbortSignal.timeout(ANSWER_MS))));

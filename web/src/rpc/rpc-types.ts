@@ -42,6 +42,17 @@ export interface PeerRef {
 	name?: string;
 }
 
+/** The origin of an operation, as reported by the node on which it was requested. */
+export interface Authorship {
+	/** a Unix user, `uid N`, or `admin NAME` */
+	author: string;
+	/** the parameter `reason` of the request */
+	author_reason?: string;
+	/** that node */
+	peer_id: Id;
+	name?: string;
+}
+
 export interface NodeSummary {
 	peer_id: Id;
 	name: string | null;
@@ -215,7 +226,7 @@ export interface Problem {
 }
 
 /** The first of the problems that applies. Later releases may add codes. */
-export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_unreachable' | 'last_choice' | 'precondition_unmet' | 'disk_unusable' | 'database_replaced' | 'restart_would_fail' | 'not_enabled' | 'member_cannot_restart' | 'restored_alone' | 'listen_differs' | 'cluster_differs' | 'records_outdated' | 'announce_outdated' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'job_overdue' | 'message_failed' | 'member_too_old' | 'ok';
+export type VerdictCode = 'unconfigured' | 'no_quorum' | 'leases_unavailable' | 'no_holder' | 'service_failing' | 'commits_blocked' | 'no_candidate' | 'service_down' | 'service_stuck' | 'lease_vacant' | 'holder_unknown' | 'holder_unreachable' | 'without_quorum' | 'service_starting' | 'tiebreaker_silent' | 'service_unfenced' | 'no_standby' | 'service_stopped' | 'service_paused' | 'definitions_differ' | 'copy_problem' | 'hook_failed' | 'job_failed' | 'network_down' | 'lease_lost_repeatedly' | 'lease_network_slow' | 'no_tolerance' | 'hook_pending' | 'identity_conflict' | 'disk_full' | 'storage_failed' | 'no_descriptors' | 'membership_outdated' | 'member_outdated' | 'equivocation' | 'change_lost' | 'member_invalid' | 'insecure_accept_any_issuer' | 'system_key_missing' | 'system_key_old' | 'admin_proof_expired' | 'admin_proof_ends' | 'certificate' | 'clock_skew' | 'message_queue_full' | 'candidate_broken' | 'voter_unusable' | 'approver_needs_key' | 'approver_needs_proof' | 'approver_needs_signature' | 'approver_down' | 'member_behind' | 'voters_stalled' | 'leave_stalled' | 'command_stalled' | 'command_expired' | 'file_stalled' | 'certificate_stalled' | 'issuer_revoked' | 'invitation_closed' | 'invitation_expiring' | 'notify_hook_failing' | 'service_unreachable' | 'last_choice' | 'precondition_unmet' | 'disk_unusable' | 'database_replaced' | 'restart_would_fail' | 'not_enabled' | 'member_cannot_restart' | 'restored_alone' | 'listen_differs' | 'cluster_differs' | 'records_outdated' | 'announce_outdated' | 'service_degraded' | 'unknown_alert' | 'service_unconfirmed' | 'tolerance_unknown' | 'message_history_full' | 'job_overdue' | 'message_failed' | 'member_too_old' | 'tag_not_granted' | 'description_unsigned' | 'ok';
 
 /** Whether the services are running, and whether another server may fail. */
 export interface Verdict {
@@ -378,6 +389,8 @@ export interface Check {
 	consequences: Consequence[];
 	/** the current or last safe drain of this node */
 	drain: DrainProgress | null;
+	/** for a stop or an upgrade: hold the lease `restart`, or another may stop too */
+	takes_turn?: boolean;
 }
 
 export type EvidenceKind = 'direct' | 'relayed';
@@ -620,8 +633,13 @@ export interface Member {
 	/** of the last dial */
 	error: string | null;
 	version: string | null;
+	/** those that an admin has granted */
 	tags: Record<string, string>;
+	/** from its `node.tags`, and neither granted nor denied */
+	claimed_tags?: Record<string, string>;
 	drained_at: Time | null;
+	/** the users who rely on the drain */
+	drained_by?: Authorship[];
 	/** it has announced a restart */
 	restarting: boolean;
 	/** empty unless the connection has several */
@@ -656,8 +674,13 @@ export interface MemberDetails {
 	/** of the last dial */
 	error: string | null;
 	version: string | null;
+	/** those that an admin has granted */
 	tags: Record<string, string>;
+	/** from its `node.tags`, and neither granted nor denied */
+	claimed_tags?: Record<string, string>;
 	drained_at: Time | null;
+	/** the users who rely on the drain */
+	drained_by?: Authorship[];
 	/** it has announced a restart */
 	restarting: boolean;
 	/** empty unless the connection has several */
@@ -809,6 +832,21 @@ export interface Warning {
 	text: string;
 }
 
+export interface DescriptionChange {
+	/** `add` or `remove` */
+	action: string;
+	/** `name`, `tag`, `denial` (of a claimed tag), `admin`, `candidate`, or `services` for the first file */
+	kind: string;
+	/** the member or admin */
+	peer_id?: Id;
+	/** of a `candidate` */
+	service?: string;
+	value: string;
+	/** it only signs what the nodes already use */
+	in_effect?: boolean;
+	name?: string;
+}
+
 export interface Plan {
 	/** the document of proto/p2pos/draft.h, ready for `member diff` and `member sign` */
 	draft: Record<string, unknown>;
@@ -828,6 +866,12 @@ export interface Plan {
 	voters_online: OnlineChange;
 	state_after: State;
 	warnings: Warning[];
+	/** if the cluster has or gets a description */
+	description_changes?: DescriptionChange[];
+	/** likewise; that of `cluster.export` after the change */
+	revision?: string;
+	/** likewise; the tags of `added`, by peer ID */
+	added_tags?: Record<string, unknown>;
 	added_names?: (string | null)[];
 	removed_names?: (string | null)[];
 	kept_names?: (string | null)[];
@@ -1339,9 +1383,15 @@ export interface Service {
 	reason: string | null;
 	holder: Id | null;
 	holder_name: string | null;
+	/** its stable address */
+	holder_ip?: string | null;
 	token: number | null;
 	since: Time | null;
 	paused: boolean;
+	/** while it is paused */
+	paused_by?: Authorship[];
+	/** while it is stopped */
+	stopped_by?: Authorship[];
 	definitions_differ: boolean;
 	/** the ready ones */
 	standbys: number;
@@ -1833,6 +1883,14 @@ export interface TimelineEvent {
 	down_ms?: number;
 	/** the name of the service, lease or job */
 	subject?: string;
+	/** `operation`, `operation_failed`: such as `service.stop`; `subject` is its object */
+	method?: string;
+	/** likewise: it had the parameter `force` */
+	forced?: boolean;
+	/** as in Authorship */
+	author?: string;
+	/** likewise */
+	author_reason?: string;
 	/** `service_discarded`: as in PostgresLoss */
 	commits?: number | null;
 	/** likewise */
@@ -1842,7 +1900,7 @@ export interface TimelineEvent {
 	previous?: Id | null;
 	cause?: string | null;
 	gap_ms?: number | null;
-	/** `problem`, `problem_ended` */
+	/** `problem`, `problem_ended`, `holder_failed` */
 	text?: string;
 	/** `job_run` */
 	outcome?: JobOutcome;
@@ -2066,6 +2124,9 @@ export interface Results {
 	};
 	'node.check': Check;
 	'node.undrain': Drained;
+	'node.reserve_restart': {
+		left_ms: number;
+	};
 	'node.confirm': {
 		/** always true */
 		confirmed: boolean;
@@ -2111,6 +2172,8 @@ export interface Results {
 		snapshots: StoredSnapshot[];
 		/** those whose change was overwritten by a concurrent one */
 		lost: StoredSnapshot[];
+		/** the last names of removed members, by peer ID */
+		former_names?: Record<string, string>;
 		/** every revoked admin key, ending with the most recent */
 		revoked_admins: Id[];
 		/** null unless requested */
@@ -2139,6 +2202,12 @@ export interface Results {
 		/** the signed document of p2pos.md 3.5 */
 		snapshot: Record<string, unknown>;
 		hash: Hash;
+	};
+	'cluster.export': {
+		/** see description.schema.json */
+		description: Record<string, unknown>;
+		/** its tags that are not granted yet; only before the first `cluster apply` */
+		claimed: DescriptionChange[];
 	};
 	'member.evidence': {
 		evidence: Equivocation;
@@ -2349,6 +2418,10 @@ export interface Results {
 	'service.start': ServiceChange;
 	'service.restart': ServiceChange;
 	'service.reload': Service;
+	'service.note_change': {
+		/** always true */
+		recorded: boolean;
+	};
 	'service.forget': Changed;
 	'invite.make': {
 		invite: Invite;

@@ -6,6 +6,7 @@ import type { StoredSnapshot } from '../../src/rpc/answers';
 import { base64, Fault, idOf, instant, keyOf, type KeyPair, keyPairText, newKeyPair, publicKeyText, readKeyPair, readPublicKey, sha256Hex, sign, timeText } from '../../src/crypto/canon';
 import { planRevocation, signRevocation } from '../../src/model/revoke';
 import { type Bundle, bundleText, checkPushed, type Document, type Snapshot, makeProof, peersOf, prevails, readBundle, readSealed, readSystemKey, readVoid, sealedText, signSnapshot, verifySnapshot } from '../../src/crypto/signed';
+import { canonicalJson, descriptionOf, listChanges } from '../../src/crypto/description';
 import { seal, unseal } from '../../src/crypto/sealed';
 
 /** The same vectors as those of proto/p2pos: `#define GOLDEN_X "…" "…"`. */
@@ -210,4 +211,23 @@ test('an approver signs only the voters that a full admin has signed', () => {
 	assert.throws(() => approve([id], limited, NOW + 6n), fault('proof_limited'));
 	assert.deepEqual([prevails(limited, full), prevails(limited, later), prevails(later, limited)], [true, false, true]);
 	assert.throws(() => readBundle(bundleText({ cluster: 'prod', bootstrap: '', admin: id, key, proof: admin_proof, system: systemKey })), fault('proof_role'));
+});
+
+test('a description is hashed with its keys in byte order', () => {
+	const body = JSON.parse('{"b":[1,"\\u001f\\\\u001f"],"9":null,"10":{},"\\ud83d\\ude00":1,"\\uff5e":2,"__proto__":true}') as unknown;
+	assert.equal(canonicalJson(body), '{"10":{},"9":null,"__proto__":true,"b":[1,"\\u001F\\\\u001f"],"\uff5e":2,"\u{1f600}":1}');
+});
+
+test('only a description that the issuer has signed counts as granted', () => {
+	const key = newKeyPair(), id = idOf(key.public), admin = { key, proof: makeProof('prod', id, NOW, NOW + 9n, system) };
+	const tagged = (role: string) => ({ members: { [id]: { tags: { role } } } });
+	const { document } = signSnapshot([id], null, admin, NOW, tagged('web'));
+	const read = (more: object): Document => verifySnapshot({ ...document, ...more }, 'prod', systemKey, NOW).document;
+	const changes = (base: Document, next: Record<string, unknown>): string[] => listChanges(base, next).map((c) => `${c.action} ${c.value}`);
+	assert.deepEqual(read({ kept: tagged('db') }), document);
+	assert.equal(descriptionOf(read({ description: { ...document.description, body: tagged('db') } })), null);
+	assert.deepEqual(changes(document, { ...tagged('web'), serial: 7 }), []);
+	assert.deepEqual(changes(document, { ...tagged('db'), jobs: [] }), ['remove role=web', 'add role=db', 'add jobs: []']);
+	const kept = read({ description: null, kept: tagged('db') });
+	assert.deepEqual([changes(kept, tagged('db')), changes(kept, {})], [['add role=db'], ['remove role=db']]);
 });
