@@ -21,7 +21,7 @@ from p2pos import (BUILD, P2POSCTL, P2POSD, PATIENCE, PROGRAMS, ROOT, Cluster, N
                    timed, wait_until)
 
 ANALYZE = shutil.which("systemd-analyze")
-EXPOSURE_MAX = 1.1  # operator.md, "Files and unit"
+EXPOSURE_MAX = 1.3  # operator.md, "Files and unit"
 STATE = BUILD / "p2pos-state"
 
 

@@ -94,7 +94,7 @@ ROWS = {
         test_doh.Doh.test_doh_resolves_names_when_the_name_servers_are_down_or_silent
         unit.daemon.io.test_ares_dns.each_failure_has_its_name
         unit.daemon.io.test_ares_dns.silence_ends_at_the_time_limit
-        unit.daemon.io.test_ares_dns.a_message_cut_anywhere_is_an_error"""),
+        unit.daemon.io.test_ares_dns.a_message_cut_anywhere_yields_its_complete_records"""),
     16: row("forged DNS responses", """
         test_dns.Join.test_a_poisoned_name_leads_nowhere
         unit.daemon.net.test_dialer.somebody_else_at_the_address_is_a_mismatch"""),

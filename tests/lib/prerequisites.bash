@@ -5,10 +5,10 @@
 # shellcheck source=tests/lib/node.sh
 . tests/lib/node.sh
 
-NEED_ROOT="web slow-web peers interop long-e2e long-interop watchdog kernels arm64 release-build" # their tools are downloaded only by root
+NEED_ROOT="web slow-web peers interop long-e2e long-interop watchdog kernels arm64 release-build bench" # their tools are downloaded only by root
 BOOT_MACHINES="packages sabotage-sample fleet debian-11 debian-12 debian-13 upgrade guides sabotage postgres-versions
   release-files fresh-booted fresh-container fresh-unstable fresh-ubuntu long-debian image"
-NEED_GIT="debian-tree deb full-deb release-build $BOOT_MACHINES" # they install a clone of HEAD
+NEED_GIT="bench debian-tree deb full-deb release-build $BOOT_MACHINES" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
@@ -21,6 +21,7 @@ E2E_PACKAGES="$MANUAL_PACKAGES git cron postgresql miniupnpd dnsmasq-base nginx-
   obfs4proxy"
 LONG_TEST_PACKAGES="conntrackd keepalived patroni etcd-server python3-etcd ansible-core python3-botocore locales ipvsadm
   podman runc busybox-static"
+BENCH_PACKAGES="serf keepalived patroni etcd-server etcd-client python3-etcd corosync mosquitto rsync chromium"
 LONG_WEB_PACKAGES="firefox-esr libnss3-tools dnsdist"
 
 has() { command -v "$1" >/dev/null; }
@@ -36,7 +37,7 @@ wants() { # stage...
 # Prints the Debian packages that a stage needs in addition to BUILD_PACKAGES.
 list_packages() { # stage
   case $1 in
-    download | build | size | quick-lint | web-lint | unit | short-sim | sim | corpus | planted | *asan* | seeds | mutants) ;;
+    download | build | size | quick-lint | web-lint | unit | short-sim | sim | corpus | planted | asan-unit | *asan-sim | full-asan | seeds | mutants) ;;
     large-star) ;;
     previous-build | release-build) echo git ;;
     smoke) ;;
@@ -55,6 +56,7 @@ list_packages() { # stage
     shell) echo shellcheck clang-format-19 ansible-lint git apt-utils dpkg-dev gpg gpg-agent ;;
     fresh-container | long-debian) echo "$E2E_PACKAGES" podman runc ;;
     slow-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" ;;
+    bench) echo "$E2E_PACKAGES" "$BENCH_PACKAGES" ;;
     installer) echo "$E2E_PACKAGES" bats ;;
     long-e2e) echo "$E2E_PACKAGES" "$LONG_TEST_PACKAGES" "$LONG_WEB_PACKAGES" chromium python3-pip ;;
     web) echo "$E2E_PACKAGES" chromium-headless-shell python3-pip ;;
@@ -70,7 +72,7 @@ check_abilities() { # stage
     installer | deb | full-deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
     restricted | fresh-booted) tests/lib/abilities mounts netns users sysctl userns cgroups containers loop priority ptrace ipv6 ;;
     postgres | *chaos) tests/lib/abilities mounts netns users ;;
-    sabotage*) tests/lib/abilities mounts netns users containers cgroups loop ;;
+    bench | sabotage*) tests/lib/abilities mounts netns users containers cgroups loop ;;
     *) ! contains "$BOOT_MACHINES" "$1" || tests/lib/abilities mounts netns users containers cgroups ;;
   esac
 }
@@ -129,19 +131,19 @@ stage_download() {
   if wants lint tidy deep-tidy; then
     install_python_linters || return 1
   fi
-  if wants lint web-lint web slow-web timed long-e2e; then
+  if wants lint web-lint web slow-web timed long-e2e bench; then
     install_node && use_node build/node 20.19 && make -s web/node_modules/.from-lock.json || return 1
   fi
   if wants web long-e2e; then
     make -s site-tools || return 1
   fi
-  if wants peers interop long-interop; then
+  if wants peers interop long-interop bench; then
     install_node && install_go && tests/interop/run --download || return 1
   fi
-  if wants e2e long-e2e; then
+  if wants e2e asan-e2e long-e2e; then
     install_node && (cd tests/e2e/openrpc && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error) || return 1
   fi
-  if wants e2e timed slow-e2e long-e2e; then
+  if wants e2e asan-e2e timed slow-e2e long-e2e; then
     tests/lib/prometheus build || return 1
     has go || tests/lib/install-packages golang-go || return 1
     (cd tests/linearizable && go mod download) || return 1

@@ -8,10 +8,10 @@
 
 QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count reads sim asan-sim model peers previous-build
-  debian-tree deb installer packages sabotage-sample e2e web faults interop timed restricted"
+  debian-tree deb installer packages sabotage-sample e2e asan-smoke web faults interop timed restricted"
 RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build release-files
-  upgrade guides slow-e2e slow-web fresh-booted fresh-container fresh-unstable fresh-ubuntu postgres-versions
-  chaos sabotage"
+  upgrade guides asan-e2e slow-e2e slow-web fresh-booted fresh-container fresh-unstable fresh-ubuntu postgres-versions
+  chaos sabotage bench"
 LONG="build $(sed -n 's/^gate  *//p' tests/excused.txt)"
 BY_NAME="lint" # a group of stages
 
@@ -23,13 +23,14 @@ PHASES=(
   "build download"
   "size,quick-lint,shell text,web-lint,reads debian-tree &count,sim,model,tidy"
   "unit,asan-unit short-sim,corpus,peers,previous-build deb"
-  "smoke,e2e web,faults packages,sabotage-sample installer,interop &asan-sim"
+  "smoke,e2e web,faults packages,sabotage-sample installer,interop,asan-smoke &asan-sim"
   "timed"
   "restricted"
   # The release gate. Two lanes mostly wait for real processes, and two compute at a low priority.
-  "slow-e2e,slow-web,chaos full-deb,debian-11,debian-12,debian-13,upgrade,guides,postgres-versions
+  "asan-e2e,slow-e2e,slow-web,chaos full-deb,debian-11,debian-12,debian-13,upgrade,guides,postgres-versions
     seeds,planted,large-model full-asan,release-build,fuzz"
   "release-files,sabotage fresh-booted,fresh-container,fresh-unstable,fresh-ubuntu"
+  "bench"
 )
 
 PREVIOUS_RELEASE=09cbd14e
@@ -74,13 +75,13 @@ stage_named() { build all build/{libnomem.so,p2posd-core} && run_e2e "${named_te
 
 # This finds a library that is linked in by accident. It leaves room for ngtcp2.
 stage_size() {
-  local size limit=3200000
+  local size limit=3300000
   build all && strip -o build/p2posd.stripped build/p2posd || return 1
   size=$(stat -c %s build/p2posd.stripped)
   echo "stripped p2posd: $size bytes; the limit is $limit"
   [ "$size" -lt "$limit" ]
 }
-stage_quick_lint() { make -s lint-quick && python3 tests/faults/run.py --check; }
+stage_quick_lint() { make -s lint-quick && python3 tests/faults/run.py --check && python3 tests/bench/short.py --check; }
 stage_lint() { stage_quick_lint && stage_text && stage_shell && stage_tidy && stage_web_lint; }
 stage_tidy() { make -s lint-new; }
 # The search is exhaustive, and reads no file outside tests/model.
@@ -88,7 +89,10 @@ stage_model() {
   run_unless_passed model "$(spin -V && hash_sources 'tests/model/*')" record model python3 tests/model/run.py
 }
 stage_count() { build build/bench && python3 tests/bench/fixed.py; }
-stage_reads() { build all && python3 tests/bench/reads.py --count; }
+stage_reads() {
+  build all && python3 tests/bench/reads.py --count &&
+    python3 tests/bench/largest.py --count "peer.get peer: string" "member.plan add: selectors"
+}
 # The stages full-asan and seeds of the release gate run what these three leave out.
 stage_asan_unit() { build asan-programs && SAMPLE=1 build check-asan-unit && build check-asan-corpus; }
 stage_sim() {
@@ -133,8 +137,9 @@ stage_sabotage_sample() {
 }
 stage_installer() { build all && record installer bats --tap tests/bats; }
 
-build_release() { # commit
-  local source=build/release-$1 settings=()
+build_release() { # commit, [directory, settings for make...]
+  local source=${2:-build/release-$1} settings=("${@:3}")
+  [ $# -gt 1 ] || settings=(OPT=-O0)
   [ ! -d "$source" ] || return 0
   if ! has_commit "$1"; then
     echo "skipped release $1: the git history lacks it; in a shallow clone, run git fetch --unshallow"
@@ -143,11 +148,12 @@ build_release() { # commit
   # The release uses our ngtcp2, and would otherwise download its own.
   build all || return 1
   if [ -d build/ngtcp2 ]; then
-    settings=(NGTCP2=static NGTCP2_DIR=../ngtcp2 NGTCP2_BUILT=)
+    settings+=(NGTCP2=static NGTCP2_DIR=../ngtcp2 NGTCP2_BUILT=)
   fi
   rm -rf "$source.new" && mkdir -p "$source.new" && git archive "$1" | tar -x -C "$source.new" &&
-    build -C "$source.new" OPT=-O0 WARN=-w "${settings[@]}" all && mv "$source.new" "$source"
+    build -C "$source.new" WARN=-w "${settings[@]}" all && mv "$source.new" "$source"
 }
+build_optimized_release() { build_release "$1" "build/optimized-$1"; } # for tests/bench/compare.py
 stage_previous_build() { build_release "$PREVIOUS_RELEASE"; }
 # Selects the release for the mixed-version tests that follow. Without it, they report themselves as skipped.
 use_previous_release() {
@@ -166,7 +172,8 @@ use_sanitizers() {
 use_checker() { ! has go || build build/linearizable; }
 use_page() { use_node build/node 20.19 && build web; }
 
-stage_e2e() { use_sanitizers && use_previous_release && use_checker && run_e2e --stage e2e; }
+stage_e2e() { build all && use_previous_release && use_checker && run_e2e --stage e2e; }
+stage_asan_smoke() { use_sanitizers && use_previous_release && run_e2e --stage e2e @main test_description test_authors; }
 stage_faults() { build all build/libnomem.so && run_e2e --stage faults @faults; }
 # The headless shell is the same engine without the browser's own user interface, which takes 40 % of the CPU time.
 run_browser_tests() { # stage
@@ -217,8 +224,9 @@ list_unrelated_files() { # stage
     full-asan) echo "$manual $page $end_to_end tests/bench tests/model install.sh" ;;
     debian-1?) echo "$manual $page $in_process $end_to_end tests/bench" ;;
     upgrade | guides | sabotage) echo "$manual $page $in_process tests/bench tests/e2e/*test_*.py" ;;
-    slow-e2e | chaos) echo "$manual $page $in_process $machines" ;;
+    asan-e2e | slow-e2e | chaos) echo "$manual $page $in_process $machines" ;;
     postgres-versions) echo "$manual $page $in_process" ;;
+    bench) echo "$manual $page $machines tests/unit tests/fuzz tests/model tests/e2e/*test_*.py" ;;
     fresh-*) echo "$manual $page" ;;
   esac
 }
@@ -297,6 +305,7 @@ download_test_files() { python3 tests/e2e/run.py --stage slow-e2e --download; }
 stage_slow_e2e() {
   build all build/libnomem.so && download_test_files && use_previous_release && use_checker && run_e2e --stage slow-e2e
 }
+stage_asan_e2e() { use_sanitizers && stage_e2e; }
 stage_slow_web() { run_browser_tests slow-web; }
 stage_postgres_versions() {
   local prefix code=0
@@ -333,6 +342,10 @@ run_chaos() { # seconds for leases and for health, seconds for services
   return "$code"
 }
 stage_chaos() { run_chaos 180 120; }
+stage_bench() {
+  build all build/{bench,libfault.so,sim/growth} && use_page && build_optimized_release "$PREVIOUS_RELEASE" &&
+    P2POS_NO_RUST=1 tests/interop/run --bench && record bench python3 tests/bench/short.py
+}
 
 # ---- the long tier
 

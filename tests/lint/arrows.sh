@@ -23,7 +23,7 @@ set_rank() { # a variable, because a subshell for each include is slow
     proto/trust* | proto/libp2p* | proto/conn*) rank=5 ;;
     proto/service/postgres*) rank=6 ;;
     proto/membership* | proto/lease* | proto/rpc* | proto/release* | proto/autotls* | proto/messages*) rank=6 ;;
-    proto/liveness* | proto/mesh* | proto/service/definition* | proto/service/job*) rank=7 ;;
+    proto/description* | proto/liveness* | proto/mesh* | proto/service/definition* | proto/service/job*) rank=7 ;;
     proto/service/policy* | proto/service/registry*) rank=9 ;;
     proto/service/network* | proto/cluster* | proto/view*) rank=10 ;;
     proto/service/candidate* | proto/diagnose* | proto/publish*) rank=11 ;;

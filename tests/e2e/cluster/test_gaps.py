@@ -27,4 +27,4 @@ class OlderVoters(unittest.TestCase):
 
             net.cut(net.names[1], [net.hosts[2]])
             wait_until("the cut to be known", lambda: list_risks(c[0]) == [(c[0].peer_id, "splits_quorum")])
-            self.assertNotEqual(c[0].ctl("can", "restart", check=False).code, 0)
+            self.assertNotEqual(c[0].ctl("can", "restart", "--hold=0", check=False).code, 0)

@@ -49,7 +49,7 @@ class StartOver(unittest.TestCase):
         self.assertEqual(self.join_and_wait("1s"), 73)
         self.config.rename(node.dir / "config.old")
         self.assertEqual(self.join_and_wait("1s"), 75)  # the daemon is still a member of the old cluster
-        node.ctl("can", "restart", check=False)
+        node.ctl("can", "restart", "--hold=0", check=False)
         self.assertIn("cluster_differs", [p["code"] for p in node.status()["problems"]])
         node.stop()
         node.start()
@@ -242,7 +242,7 @@ class Mistakes(unittest.TestCase):
         self.assertEqual((answer.code, flaw in answer.err), (78 if is_problem else 0, is_problem), answer.err)
         self.assertEqual((node.config, node.status()["node"]["listen"]) == before, is_problem)
         node.configure(listen=listen)
-        answer = node.ctl("--json", "can", "upgrade", check=False)
+        answer = node.ctl("--json", "can", "upgrade", "--hold=0", check=False)
         self.assertEqual(flaw in answer.out, is_problem, answer.out)
         self.assertEqual("restart_would_fail" in [p["code"] for p in node.status()["problems"]], is_problem)
 
@@ -286,7 +286,7 @@ class Mistakes(unittest.TestCase):
 
     def test_a_new_http_port_that_is_in_use_is_a_problem_before_the_restart(self) -> None:
         def would_fail() -> bool:
-            answer = node.ctl("--json", "can", "upgrade", check=False)
+            answer = node.ctl("--json", "can", "upgrade", "--hold=0", check=False)
             self.assertEqual("cannot open port" in answer.out, "restart_would_fail" in [p["code"] for p in node.status()["problems"]])
             return "cannot open port" in answer.out
 

@@ -82,7 +82,7 @@ class Requests(unittest.TestCase):
         first, node = self.c[0], ask_to_join(self.c, "web2")
         printed = first.ctl("member", "pending").out.splitlines()[-1]
         here, there = (Console(n, admin=self.c.dir / "none") for n in (first, node))
-        self.assertIn(f"Using the admin key {first.admin_key}", here.follow(printed)[0].err)
+        self.assertIn(f"Using the admin key {first.admin_key}", here.follow(printed, words={"ID": node.peer_id})[0].err)
         node.wait_state("healthy")
         mark_followed(find_hint(KEY_PATH, there.type("p2posctl member re-sign --admin-key @admin.key", check=False)))
         there.type(f"p2posctl member re-sign --admin-key {self.c.admin_key}")

@@ -77,7 +77,7 @@ class Names(Formed):
         a, b, c, d = self.cluster
         self.set_name(c, "fra1-c")
         for n in (b, c):
-            n.ctl("config", "set", "node.tags", '{"role":"db","zone":"fra 1"}')
+            a.ctl("member", "tag", n.peer_id, "role=db", "zone=fra 1", "--admin-key", self.cluster.admin_key, "--yes")
         wait_until("the tags are known", lambda: sum(
             m["tags"] == {"role": "db", "zone": "fra 1"} for m in a.json("member", "list")["members"]) == 2)
         removed = a.json("member", "remove", "role=db", "--dry-run")["removed"]

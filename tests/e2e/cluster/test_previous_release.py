@@ -58,7 +58,7 @@ class PreviousRelease(unittest.TestCase):
             protocol = 2 if "voters" in c[1].rpc("node.status").get("lease_status", {}) else 1
             protocol = c[1].rpc("rpc.hello").get("protocol", protocol)
             wait_until(f"it is shown with protocol {protocol}",
-                       lambda: [n["protocol"] for n in c[0].rpc("status.nodes")["nodes"]] == [4, protocol])
+                       lambda: [n["protocol"] for n in c[0].rpc("status.nodes")["nodes"]] == [5, protocol])
 
     def test_a_file_is_sent_through_the_other_release_unless_that_would_widen_its_permissions(self):
         with Cluster(2) as c:

@@ -11,7 +11,7 @@ from lib.addresses import CIDR, V4, AddressCase
 from lib.advice import Console, mark_followed, runs
 from lib.archives import generate, read_config, restore
 from lib.candidate import read_service
-from lib.members import ids, invite, start_joining, wait_pending
+from lib.members import grant_service, ids, invite, start_joining, wait_pending
 from lib.namespaces import mac_of
 from lib.terminal import Terminal
 from p2pos import LONG, P2POSCTL, Answer, Cluster, Line, Net, Node, ctl, long_test, strangers, timed, wait_until
@@ -218,7 +218,7 @@ class Changes(Case):
     def test_a_removal_takes_only_the_members_that_meet_every_condition(self):
         first = self.form(3)
         voter = self.cluster[2]
-        voter.ctl("config", "set", "node.tags", '{"role":"w"}')
+        self.change("tag", voter.peer_id, "role=w")
         lost, running = self.add_workers(2, "--tag", "role=w")
         other, = self.add_workers(1, "--tag", "role=db")
         wait_until("the tags are known", lambda: len(first.json("member", "list", "--tag", "role=w")["members"]) == 3)
@@ -317,6 +317,7 @@ class BetweenWorkers(Case):
         self.assertEqual([p["peer_id"] for p in self.other.ask("peer.list")["peers"]], [self.voter.peer_id])
 
     def test_the_address_of_a_candidate_is_known(self):
+        grant_service(self.cluster, "db", self.one)
         self.background(self.one, "service", "run", "db", "--", "sleep", "1000")
         wait_until("it has the address", lambda: ["127.0.0.1"] == [
             c["address"] for s in self.other.ask("service.list")["services"] for c in s["candidates"]])
@@ -375,8 +376,8 @@ class Views(Case):
         self.cluster[2].stop()
         wait_offline(first, [self.cluster[2]])
         self.assertEqual(first.status()["verdict"]["code"], "no_tolerance")
-        self.assertIn("1 of 3 voters would stay online", first.ctl("can", "restart", check=False).out)
-        worker.ctl("can", "restart")
+        self.assertIn("1 of 3 voters would stay online", first.ctl("can", "restart", "--hold=0", check=False).out)
+        worker.ctl("can", "restart", "--hold=0")
         self.cluster[1].stop()
         self.cluster.wait_all("degraded", [first, worker])
         self.assertEqual(worker.status()["verdict"]["tolerance_text"], "1 more voter must come online")
@@ -397,6 +398,7 @@ class VirtualIp(AddressCase):
             c.add(host=cls.net.hosts[i], netns=cls.net.names[i]).join(join)
             c[i].start()
         c[0].ctl("member", "approve", "--invite", invitation, "--watch", "--count", "5", "--admin-key", c.admin_key)
+        grant_service(c, "web", c[3])
 
     def lose_workers(self, holder: int, standby: int):
         self.service = "web"  # a second service, left without a holder, would decide the verdict

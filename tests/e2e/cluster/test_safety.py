@@ -57,7 +57,7 @@ class Trio(unittest.TestCase):
         wait_until("a misses c", lambda: self.a.rpc("node.health")["online"] == 2)
 
     def assert_safe_drain_times_out(self, cause: str) -> None:
-        refused = self.a.ctl("can", "restart", check=False)
+        refused = self.a.ctl("can", "restart", "--hold=0", check=False)
         late = self.a.ctl("--timeout", "200ms", "node", "drain", "--wait", check=False)
         self.assertEqual((refused.code, late.code, is_drained(self.a)), (1, 75, False))
         self.assertIn(cause, refused.out)
@@ -95,7 +95,7 @@ class Matrix(Trio):
         self.assert_safe_drain_times_out(cause)
         self.assert_raw_calls_see("no_standby", cause)
         self.assertIn("replication lags", self.a.ctl("explain", "web").out)
-        self.assertTrue(self.a.json("can", "upgrade")["can"])
+        self.assertTrue(self.a.json("can", "upgrade", "--hold=0")["can"])
         self.assertIn("no standby is ready", self.c.ctl("service", "move", "web", check=False).err)
         for operation, name in ("move", "service"), ("release", "lease"):
             check = self.c.rpc("node.check", operation=operation, **{name: "web"})
@@ -126,7 +126,7 @@ class Matrix(Trio):
                 self.assertEqual(line.ask("node.drain", **params)["error"]["data"]["reason"], "outage")
         self.assertEqual(self.a.ctl("can", "remove", self.c.peer_id, check=False).code, 1)
         self.assertEqual(self.c.ctl("node", "drain", "--dry-run", check=False).code, 1)
-        for command in "can upgrade", "can restart --force", "node drain --dry-run --force":
+        for command in "can upgrade", "can restart --force --hold=0", "node drain --dry-run --force":
             self.c.ctl(*command.split())
         hint = self.c.ctl("node", "drain", "--wait", check=False).err
         self.assertIn("Warning: service 'billing'", self.c.ctl("node", "drain", "--wait", "--force").err)
@@ -152,7 +152,7 @@ class Matrix(Trio):
         self.wait(state="running", holder=self.b.peer_id, standbys=1)
         self.assertEqual(types(self.c.rpc("lease.move", lease="web")["warnings"]), ["paused"])
         self.wait(state="running", holder=self.a.peer_id, standbys=1)
-        self.assertEqual(types(self.a.json("can", "restart")["warnings"]), ["paused"])
+        self.assertEqual(types(self.a.json("can", "restart", "--hold=0")["warnings"]), ["paused"])
         self.assertEqual(types(self.a.json("node", "drain", "--wait")["warnings"]), ["paused"])
         self.a.rpc("node.undrain")
         self.wait(state="running", holder=self.b.peer_id, standbys=1)
@@ -264,6 +264,28 @@ class SafeDrain(Trio):
 
     def test_a_failing_successor_undoes_the_drain(self) -> None:
         self.assert_a_failing_successor_undoes_the_drain()
+        self.wait_restart_lease_is_free()
+
+    def test_a_drain_without_wait_is_undone_too(self) -> None:
+        self.standby.on_take = "failing"
+        failed = self.a.ctl("node", "drain", check=False)
+        self.assertEqual((failed.code, is_drained(self.a)), (75, False), failed.err)
+        self.assertIn("no other node could start service 'web'", failed.err)
+        self.wait_restart_lease_is_free()
+
+    def test_a_drain_without_wait_outlives_its_caller_and_a_second_one_waits_too(self) -> None:
+        self.standby.on_take = "starting"
+        with Line(self.a) as first:
+            first.send({"jsonrpc": "2.0", "id": 1, "method": "node.drain"})
+            self.wait(state="starting", holder=self.b.peer_id)
+        with Line(self.a) as second:
+            second.send({"jsonrpc": "2.0", "id": 1, "method": "node.drain"})
+            self.assertEqual(second.ask("node.check", operation="drain")["result"]["drain"]["state"], "running")
+            self.assertIn("already being drained", self.a.ctl("node", "drain", "--wait", check=False).err)
+            self.standby.report("running")
+            self.assertNotIn("safe_to_stop", second.read()["result"])
+        self.assertTrue(is_drained(self.a))
+        self.assertIsNone(self.a.rpc("node.check", operation="drain")["drain"])
         self.wait_restart_lease_is_free()
 
     def test_callers_share_one_drain_which_an_undrain_cancels(self) -> None:

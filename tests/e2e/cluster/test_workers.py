@@ -69,8 +69,8 @@ class TwoInterfaces(unittest.TestCase):
         balancer, server = (c.add(host="0.0.0.0", netns=name) for name in net.names[1:])
         for n in balancer, server:
             n.join(c.join_string)
-            n.configure(node={"tags": {"role": "web" if n is server else "lb"}})
             n.start()
         add_workers(c, balancer, server)
+        change_members(c, c[0], "tag", server.peer_id, "role=web")
         for n in c:
             wait_until(f"{n.name} lists it", lambda n=n: list_ips(n, "--tag", "role=web") == [second[2]])

@@ -28,6 +28,7 @@ ANSWER_S = 0.05  # a missed answer only repeats a wait
 # Too many for a service's summary, of both families, and with V4 and V6 at the end.
 MANY = [*(f"10.77.1.{i}" for i in range(200)), *(f"fd00:77::1:{i}" for i in range(1, 55)), V4, V6]
 NETLINK_NETFILTER, NFT_GETGEN, NLM_F_REQUEST = 12, 10 << 8 | 16, 1
+CONNTRACK_DELETE, NLM_F_ACK = 1 << 8 | 2, 4
 NETLINK_SOCK_DIAG = 4
 WITHOUT_RESETS = deny_calls(f"socket,0={socket.AF_NETLINK:d},2={NETLINK_SOCK_DIAG}:EOPNOTSUPP")
 ETH_P_IP, FENCE_PROTOCOL, FENCE_BLOCK = 0x0800, 253, 0x8202  # see cli/supervisor/resource/address/control.h
@@ -70,6 +71,12 @@ class AddressCase(unittest.TestCase):
         with open_socket(self.net.names[server], socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as s:
             s.send(struct.pack("IHHIII", 20, NFT_GETGEN, NLM_F_REQUEST, 0, 0, 0))
             return struct.unpack_from("!I", s.recv(4096), 24)[0]
+
+    def forget_connections(self, server: int):
+        """Empties connection tracking, as `conntrack -F` does."""
+        with open_socket(self.net.names[server], socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as s:
+            s.send(struct.pack("IHHIII", 20, CONNTRACK_DELETE, NLM_F_REQUEST | NLM_F_ACK, 0, 0, 0))
+            self.assertEqual(struct.unpack_from("i", s.recv(4096), 16)[0], 0)
 
     def follow_connections(self, server: int, wants_updates: bool = True):
         """Subscribes to the events of connection tracking: all as conntrackd does, or only new and ended flows."""

@@ -43,7 +43,7 @@ ADMIN = "--admin-key @/root/p2pos-demo/admin.key"
 # to a server and a condition.
 PRECONDITIONS = {
     ("membership.md", f"sudo p2posctl member replace web3 {ADMIN}"): ("web1", "p2posctl member pending | grep -q 'replace web3'"),
-    ("operations.md", "sudo p2posctl peer ping fra1-b --count 1"): ("web1", "p2posctl --json member show fra1-b | grep -q '\"role\":\"db\"'"),
+    ("operations.md", "sudo p2posctl peer ping fra1-b --count 1"): ("web1", "p2posctl --json member show fra1-b | grep -q fra1-b"),
     ("membership.md", "sudo p2posctl invite reissue 48075a597e72"): ("web2", "p2posctl invite list | grep -q 48075a597e72"),
 }
 # Commands that the simulated servers cannot run, and what stands in for them. fleet-upgrade installs the package.

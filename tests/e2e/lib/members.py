@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Invites, approves, names and demotes members."""
+import json
 from collections.abc import Iterable
 
 from p2pos import Answer, Cluster, Node, wait_until
@@ -7,9 +8,30 @@ from p2pos import Answer, Cluster, Node, wait_until
 NAMES = ("fra1-a", "fra1-b", "ams1-a", "sgp1-a")
 
 
+def apply_description(at: Node, file: dict, *options: str, check: bool = True) -> Answer:
+    return at.ctl("cluster", "apply", "-", "--admin-key", at.cluster.admin_key, "--yes", *options,
+                  stdin=json.dumps(file), check=check)
+
+
+def grant_service(c: Cluster, service: str, *nodes: Node) -> None:
+    """Makes non-voting members eligible as candidates."""
+    file = c[0].ask("cluster.export")["description"]
+    file["members"] = {m["peer_id"]: {"tags": m["tags"]} for m in file["members"].values()}
+    file["services"][service] = {"non_voting": sorted(ids(nodes))}
+    apply_description(c[0], file)
+    wait_same_snapshot(c[0], *nodes)
+
+
 def set_name_and_tags(node: Node, observer: Node, name: str, **tags: str) -> None:
-    node.configure(node={"name": name, "tags": tags})
+    """The node chooses its name, and an admin grants the tags through `observer`."""
+    node.configure(node={"name": name})
     node.ctl("node", "reload")
+    file = observer.ask("cluster.export")["description"]
+    file["members"] = {m["peer_id"]: {"tags": m["tags"]} for m in file["members"].values()}
+    if file["members"].get(node.peer_id, {"tags": {}})["tags"] != tags:
+        file["members"][node.peer_id]["tags"] = tags
+        observer.wait_state("healthy")
+        apply_description(observer, file, "--overwrite")
     wait_until(f"{observer.name} knows {name}", lambda: any(
         (m["peer_id"], (m["name"] or "").rstrip("?"), m["tags"]) == (node.peer_id, name, tags)
         for m in observer.ask("member.list")["members"]))

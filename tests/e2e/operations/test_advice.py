@@ -25,7 +25,7 @@ E2E = ROOT / "tests/e2e"
 ADD_SERVER = "To add a server, run this on it (the join string contains no secret):\n  p2posctl join '%s'\n"
 START_AND_APPROVE = "\nStart the node, then approve it on a member that has the admin key:\n  p2posctl member approve %.20s --admin-key @admin.key\n"
 PENDING = "%lld server%s to join:  p2posctl member pending\n"
-APPROVE = "Approve: p2posctl member approve %.20s --admin-key @admin.key\n"
+APPROVE = "Approve the ID that the server itself shows:\n  p2posctl member approve ID --admin-key @admin.key\n"
 APPROVE_ELSEWHERE = "approve this node on an existing member: p2posctl member approve %s --admin-key @admin.key"
 RENEWED = "Sign the current membership with the renewed proof:\n  p2posctl member re-sign --admin-key @%.*sadmin.key --admin-proof @%s"
 ROTATED = ("The old proof (%s) is valid until %s; until then, nodes accept snapshots from both keys.\nSign the "
@@ -112,7 +112,8 @@ class Joining(unittest.TestCase):
             second.wait_state("healthy")
 
             third, _ = self.enter(c, first, join)
-            console.follow(find_hint(APPROVE, console.type("p2posctl member pending")))
+            self.assertEqual(console.type("p2posctl member approve @all --admin-key @admin.key", check=False).code, 64)
+            console.follow(find_hint(APPROVE, console.type("p2posctl member pending")), words={"ID": third.peer_id})
             third.wait_state("healthy")
 
             fourth, _ = self.enter(c, first, join)

@@ -20,10 +20,10 @@ class Discovery(Formed):
         self.assertEqual(self.node.ctl("rpc", "call", "rpc.discover").json, replies.load_document())
         self.assertEqual([m["name"] for m in self.node.ask("rpc.list")["methods"]], list(replies.load_results()))
 
-    def test_a_batch_cannot_make_the_daemon_copy_the_document(self):
+    def test_a_batch_gets_the_document(self):
         with Line(self.node) as line:
             line.send([{"jsonrpc": "2.0", "id": 1, "method": "rpc.discover"}])
-            self.assertEqual(line.read()[0]["error"]["data"]["reason"], "unsupported")
+            self.assertEqual(line.read()[0]["result"]["openrpc"], replies.load_document()["openrpc"])
 
     @unittest.skipUnless(find_tool("node") and (TOOLS / "node_modules").is_dir(),
                          "needs Node.js and the packages of tests/e2e/openrpc")

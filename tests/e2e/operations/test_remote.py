@@ -97,7 +97,7 @@ class Administration(WithSsh):
 
         [pending] = advice.commands(self.type(f"{CTL} status", text=n.peer_id).out)
         [approve] = advice.commands(self.type(pending).out)
-        self.type(f"{approve} --yes")
+        self.type(f"{approve} --yes".replace(" ID ", f" {new.peer_id} "))
         self.cluster.wait_full()
         self.cluster.wait_voters()
         self.assertNotIn(b'"method":"config.effective"}', self.ssh.read_received())  # precedes a local edit

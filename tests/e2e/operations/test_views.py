@@ -124,10 +124,10 @@ class Servers(unittest.TestCase):
             self.assertRegex(show(a, "timeline"), r"\d\d:\d\d:\d\d\.\d{3}  web1 started for the first time\n")
             merged = show(a, "timeline", "--cluster")
             self.assertEqual(len(re.findall("snapshot has 3 members", merged)), 1, merged)
-            self.assertRegex(merged, "snapshot has 3 members +web1, web2\n")
+            self.assertRegex(merged, "snapshot has 3 members, signed by .*web1, web2\n")
             records = [e for e in a.json("timeline", "--cluster")["events"] if e.get("members") == 3 and e["kind"] == "snapshot"]
             self.assertEqual([e["same_as"] is None for e in records], [True, False])
-            self.assertEqual(a.ctl("timeline", "--cluster").out.count("snapshot has 3 members"), 2)
+            self.assertEqual(a.ctl("timeline", "--cluster").out.count("snapshot has 3 members"), 1)
 
     @runs(MORE)
     def test_many_servers_leave_the_verdict_on_the_screen(self) -> None:

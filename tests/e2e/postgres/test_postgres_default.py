@@ -52,12 +52,12 @@ class Fallback(PairCase):
     @with_stack
     def test_the_forecast_relies_on_it_only_while_the_primary_can_reload(self):
         a, b = self.start_pair()
-        wait_until("the standby may restart", lambda: b.node.ctl("can", "restart", check=False).code == 0, pause=0.2)
+        wait_until("the standby may restart", lambda: b.node.ctl("can", "restart", "--hold=0", check=False).code == 0, pause=0.2)
         (a.dir / "postgresql.conf").write_text(f"{a.settings}log_min_duration_statment = 500\n")
-        wait_until("it may not", lambda: "would block commits" in b.node.ctl("can", "restart", check=False).out, pause=0.2)
+        wait_until("it may not", lambda: "would block commits" in b.node.ctl("can", "restart", "--hold=0", check=False).out, pause=0.2)
         cause = f"could not restart: postgresql.conf:{len(a.settings.splitlines()) + 1}"
         self.wait_unmet(a, cause)
-        for command, code in (("can", "restart"), 1), (("node", "drain", "--dry-run"), 0):
+        for command, code in (("can", "restart", "--hold=0"), 1), (("node", "drain", "--dry-run"), 0):
             answer = a.node.ctl(*command, check=False)
             self.assertIn(cause, " ".join((answer.out + answer.err).split()))
             self.assertEqual(answer.code, code)
@@ -75,7 +75,7 @@ class Fallback(PairCase):
     @with_stack
     def test_a_typo_counts_as_soon_as_it_is_saved(self):
         a, b = self.start_pair()
-        for command, code in (("can", "restart"), 1), (("node", "drain", "--wait", "--timeout", "4s"), 75):
+        for command, code in (("can", "restart", "--hold=0"), 1), (("node", "drain", "--wait", "--timeout", "4s"), 75):
             (a.dir / "postgresql.conf").write_text(a.settings)
             wait_until("the standby may stop", lambda: b.node.rpc("node.check", operation="stop")["safe"], pause=0.1)
             (a.dir / "postgresql.conf").write_text(f"{a.settings}log_min_duration_statment = 500\n")
@@ -107,7 +107,7 @@ class Typo(PostgresCase):
         a, b, c = self.start_site(3)
         (b.dir / "postgresql.conf").write_text(f"{b.settings}wrok_mem = 64MB\n")
         wait_until("only c is synchronous", lambda: self.site.read_record(a)["standbys"] == [c.name], pause=0.1)
-        wait_until("the primary may restart", lambda: a.node.ctl("can", "restart", check=False).code == 0, pause=0.2)
+        wait_until("the primary may restart", lambda: a.node.ctl("can", "restart", "--hold=0", check=False).code == 0, pause=0.2)
         with self.assert_no_lost_commits(a, c):
             a.stop_service()
 
@@ -189,6 +189,7 @@ class Moves(PairCase):
         self.assertEqual(rebuild(b, "--yes").code, 0)
         b.node.ctl("service", "move", "db", b.node.peer_id, "--timeout", "100s")
 
+    @timed
     @with_stack
     def test_a_move_can_be_undone_at_once(self):
         a, b = self.start_pair()

@@ -224,7 +224,7 @@ class Changes(PostgresCase):
         self.assertIn("not synchronized", b.node.ctl("service", "move", "db", b.node.peer_id, check=False).err)
         a.query("select pg_drop_replication_slot('feed')")
         self.wait_level("ok")
-        a.node.ctl("can", "restart")
+        a.node.ctl("can", "restart", "--hold=0")
         a.query("select pg_create_logical_replication_slot('feed', 'test_decoding', failover => true)")
         self.assertNotEqual(a.node.ctl("node", "drain", "--wait", "--timeout", "5s", check=False).code, 0)
         self.assertEqual(self.site.read_record(a)["timeline"], 2)

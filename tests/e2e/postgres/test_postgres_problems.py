@@ -106,7 +106,7 @@ class Reboots(PostgresCase):
         wait_until("any server may fail", lambda: a.node.rpc("node.status")["forecast"]["tolerates"] == 1, pause=0.2)
         with self.keep_from_starting(c):
             for copy in a, b:
-                self.assertEqual(copy.node.ctl("can", "restart", check=False).code, 1)
+                self.assertEqual(copy.node.ctl("can", "restart", "--hold=0", check=False).code, 1)
                 answer = self.plan_reboot(copy)
                 self.assertNotEqual(answer.code, 0)
                 self.assertIn("would block commits", answer.out + answer.err)
@@ -121,7 +121,7 @@ class Reboots(PostgresCase):
             self.assertNotEqual(answer.code, 0)
             self.assertIn("would block commits", answer.out + answer.err)
         self.site.wait_settled(a, [b, c], is_synchronous=True)
-        wait_until("the primary may stop", lambda: a.node.ctl("can", "restart", check=False).code == 0, pause=0.2)
+        wait_until("the primary may stop", lambda: a.node.ctl("can", "restart", "--hold=0", check=False).code == 0, pause=0.2)
         a.node.ctl("node", "drain", "--wait")
         shut_down(a)
         primary, = (copy for copy in (b, c) if copy.query("select pg_is_in_recovery()") == ["f"])

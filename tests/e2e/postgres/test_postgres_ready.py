@@ -154,7 +154,7 @@ class Software(PostgresCase):
         a.stop_service()
         self.site.wait_state(c, "running")
         self.assertEqual(c.query(f"{INSERT}; table log"), ["1", "1"])
-        wait_until("the forecast does not count on b", lambda: c.node.ctl("can", "restart", check=False).code == 1)
+        wait_until("the forecast does not count on b", lambda: c.node.ctl("can", "restart", "--hold=0", check=False).code == 1)
         c.stop_service(signal.SIGTERM)
         self.site.wait_state(b, "running")
         self.assertEqual(b.query("table log"), ["1", "1"])

@@ -12,6 +12,7 @@ import unittest
 from collections.abc import Iterator
 
 from lib import postgres_servers as servers
+from lib.members import grant_service
 from lib.postgres_case import DURABLE, LONG_TERM, SMALL, PostgresCase, rebuild, wait_rows, with_stack
 from lib.postgres_site import AS_POSTGRES, BIN, Copy, PostgresSite, Writer, make_directory
 from p2pos import OLDER, P2POSCTL, Answer, Cluster, Failed, Net, long_test, needs_older, run, wait_until
@@ -324,6 +325,7 @@ class Addresses(PostgresCase):
         a, b, c = self.make_dual_stack_site()
         a.node.ctl("member", "role", "non-voting", b.node.peer_id, c.node.peer_id, "--yes",
                    "--admin-key", self.site.cluster.admin_key)
+        grant_service(self.site.cluster, "db", b.node, c.node)
         second = f"{servers.SECOND_NETWORK}2"
         b.settings += f"listen_addresses = '{second}'\n"
         b.stop_postgres()

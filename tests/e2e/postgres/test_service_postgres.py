@@ -371,9 +371,9 @@ class SynchronousFailover(PostgresCase):
         with self.keep_from_starting(c):
             self.assertEqual(list_essential(), {a.node.peer_id, b.node.peer_id})
             for copy in a, b:
-                answer = copy.node.ctl("can", "restart", check=False)
+                answer = copy.node.ctl("can", "restart", "--hold=0", check=False)
                 self.assertEqual((answer.code, "would block commits" in answer.out + answer.err), (1, True), answer)
-            c.node.ctl("can", "restart")
+            c.node.ctl("can", "restart", "--hold=0")
         self.site.wait_settled(a, [b, c], is_synchronous=True)
 
         self.fail_after_commit(a, b, c, 2)

@@ -17,6 +17,7 @@ from typing import Any
 
 from lib.abilities import needs
 from lib.candidate import read_service
+from lib.members import grant_service
 from lib.namespaces import open_socket
 from lib.sites import Server, Site
 from lib.terminal import show, unwrap
@@ -82,6 +83,8 @@ class Shop:
             self.cluster[0].ctl("member", "role", "non-voting", node.peer_id, "--admin-key", self.cluster.admin_key,
                                 "--yes", "--force")
             self.cluster.wait_voters(self.cluster.nodes[:layout.voters])
+            self.cluster[0].wait_state("healthy")
+            grant_service(self.cluster, "shop", node)
         for server in self.servers:
             listener = stack.enter_context(open_socket(server.netns, socket.AF_INET, socket.SOCK_STREAM))
             listener.bind(("", PORT))
@@ -120,7 +123,7 @@ class Shop:
             reason = next((x["reason"] for x in forecast["must_not_fail"] if x["peer_id"] == victim.node.peer_id), "")
             if forecast["serves"] and not reason.startswith("unknown_"):
                 answers[f"status on {node.name}"] = not reason
-        check = victim.node.ctl("--json", "can", "restart", check=False).json
+        check = victim.node.ctl("--json", "can", "restart", "--hold=0", check=False).json
         if all(warning["type"] != "outcome_unknown" for warning in check["warnings"]):
             answers["can restart"] = check["can"]
         return answers if self.is_served() else None
@@ -141,7 +144,7 @@ class Chain(unittest.TestCase):
                 wait_until(f"{view} names it", lambda view=view: all(
                     f"{name} must not fail: " in text for text in (unwrap(show(left, view)), left.ctl(view).out)))
 
-            self.assertEqual(middle.ctl("can", "restart", check=False).code, 1)
+            self.assertEqual(middle.ctl("can", "restart", "--hold=0", check=False).code, 1)
             self.assertEqual(middle.ctl("node", "drain", "--wait", "--timeout", "300ms", check=False).code, 75)
             self.assertEqual(left.ctl("can", "remove", middle.peer_id, check=False).code, 1)
             removal = left.ctl("--json", "member", "remove", middle.peer_id, "--admin-key", shop.cluster.admin_key, "--yes",

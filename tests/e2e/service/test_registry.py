@@ -152,7 +152,7 @@ class Registry(unittest.TestCase):
                                  ["web", "running", name_a, "0", "no"])
                 self.assertIn("no standby is ready", witness.ctl("service", "move", "web", check=False).err)
                 self.assertIn(f"{name_b} is not a candidate", a.ctl("service", "move", "web", name_b, check=False).err)
-                self.assertEqual([a.ctl("can", "restart", *force, check=False).code for force in ([], ["--force"])], [1, 0])
+                self.assertEqual([a.ctl("can", "restart", "--hold=0", *force, check=False).code for force in ([], ["--force"])], [1, 0])
                 with Candidate(b, term_ms=30000, on_take="failing", definition="2", summary="new") as second:
                     wait_service(c, standbys=1, definitions_differ=True)
                     shown = witness.ctl("service", "show", "web").out
@@ -169,7 +169,7 @@ class Registry(unittest.TestCase):
                     self.assertIn(f"{name_b} is not a ready standby: replication lags",
                                   witness.ctl("service", "move", "web", name_b, check=False).err)
                     self.assertIn("no: service 'web' runs on this node and has no ready standby",
-                                  a.ctl("can", "restart", check=False).out)
+                                  a.ctl("can", "restart", "--hold=0", check=False).out)
                     second.report("standby")
                     wait_service(c, standbys=1)
                     self.assertIn(f"failed: {name_b} could not start it",

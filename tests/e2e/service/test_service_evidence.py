@@ -76,7 +76,7 @@ class FailedStart(Case):
         wait_verdict(witness, "no_standby", "is the last choice for service web: its last start failed")
         self.assertNotIn("last_ran_at", self.s.wait(b, "standby"))
         self.assertIn('p2pos_service_last_run_timestamp_seconds{service="web"} 0\n', b.ctl("metrics").out)
-        self.assertIn("may be unable to serve clients", a.ctl("can", "restart", check=False).out)
+        self.assertIn("may be unable to serve clients", a.ctl("can", "restart", "--hold=0", check=False).out)
 
         printed = find_hint(WRONG_SERVER_HINT, witness.ctl("service", "clear", "web", check=False))
         self.assertIn("are cleared", b.ctl("service", "clear", "web").out)
@@ -108,7 +108,7 @@ class FrozenSupervisor(Case):
         self.assertNotEqual(drain.code, 0)
         self.s.wait(a, "running")
         wait_finding(witness, "web", b, "reason", "its supervisor does not respond")
-        self.assertEqual(a.ctl("can", "restart", check=False).code, 1)
+        self.assertEqual(a.ctl("can", "restart", "--hold=0", check=False).code, 1)
         self.assertNotIn("service.evidence", b.log())
         standby.proc.send_signal(signal.SIGCONT)
         self.s.wait(b, "standby")
@@ -227,7 +227,7 @@ class Firewalls(ProbeCase):
         self.assertEqual(read_service(a, self.service)["token"], token)
         c.ctl("node", "drain")
         wait_until("the only server that can serve must stay", pause=0.2,
-                   probe=lambda: "unreachable on its holder" in a.ctl("--json", "can", "restart", check=False).out)
+                   probe=lambda: "unreachable on its holder" in a.ctl("--json", "can", "restart", "--hold=0", check=False).out)
         c.ctl("node", "undrain")
         a.ctl("service", "move", self.service, a.peer_id)
         self.unblock(1)

@@ -54,7 +54,7 @@ class Views(unittest.TestCase):
         self.assertIn('p2pos_service_hooks_behind{service="app"} 1', c.ctl("metrics").out)
 
         wait_until("the retry hangs", lambda: len(read_lines(s.dir / "runs-n2")) == 2)
-        self.assertIn("can lose data on a move", a.ctl("node", "drain").err)
+        self.assertIn("can lose data on a move", a.ctl("node", "drain", "--force").err)
         self.assertEqual(first.end(), 0)
         a.ctl("node", "undrain")
         self.assertEqual(read_lines(s.dir / "runs-n1")[-1], ["STOP", "standby"])

@@ -96,6 +96,7 @@ class Case(AddressCase):
         super().setUp()
         self.addCleanup(self.remove_leftovers, 0)
         self.load_firewall()
+        self.forget_connections(0)  # a connection that reuses the port of an earlier test's would skip the NAT rules too
 
     def load_firewall(self, text: str = ""):
         run(["nft", "-f", "-"], netns=self.first, stdin=text or "flush ruleset\n" + self.FIREWALL)

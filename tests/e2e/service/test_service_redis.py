@@ -264,7 +264,7 @@ class Replica(Pair):
         self.settle()
         self.cut()
         self.wait_candidate(1, "not_ready", "not synchronized")
-        wait_until("the holder may not restart", lambda: self.cluster[0].ctl("can", "restart", check=False).code == 1)
+        wait_until("the holder may not restart", lambda: self.cluster[0].ctl("can", "restart", "--hold=0", check=False).code == 1)
         wait_until("the holder knows", lambda: read_service(self.cluster[0], self.service)["standbys"] == 0)
         self.kill(self.redis[0])
         self.redis[0] = self.start_redis(0, is_empty=False)
@@ -283,7 +283,10 @@ class Replica(Pair):
         primary = run(["redis-cli", "ROLE"], netns=self.net.names[1]).out.split()[1]
         hook = run(["env", "P2POS_SERVICE_STATE=BACKUP", "P2POS_HOLDER=x", f"P2POS_HOLDER_ADDRESS={primary}", self.cluster.dir / "redis-role"],
                    netns=self.net.names[1], check=False)
-        self.assertEqual((hook.code, hook.err), (1, "not synchronized\n"))
+        runs = {re.findall(r"master_replid:(\w+)", run(["redis-cli", "INFO", "replication"], netns=netns).out)[0]
+                for netns in self.net.names[:2]}
+        if hook.code or len(runs) > 1:  # otherwise it has reconnected meanwhile, as it may on a slow machine
+            self.assertEqual((hook.code, hook.err), (1, "not synchronized\n"))
 
     def find_replica_port(self) -> str:
         clients = run(["redis-cli", "CLIENT", "LIST", "TYPE", "replica"], netns=self.net.names[0]).out

@@ -65,12 +65,12 @@ class Files(unittest.TestCase):
         for node, state in (a, "running"), (b, "standby"):
             self.define(node)
             self.start(node, state)
-        wait_until("a restart is safe", lambda: a.ctl("can", "restart", check=False).code == 0)
+        wait_until("a restart is safe", lambda: a.ctl("can", "restart", "--hold=0", check=False).code == 0)
         self.define(a, check="false")
         self.assertIn("fails", a.ctl("service", "reload", "web", "--dir", a.dir / "services", check=False).err)
-        self.assertIn("would not run on this node after a restart", unwrap(a.ctl("can", "restart", check=False).out))
+        self.assertIn("would not run on this node after a restart", unwrap(a.ctl("can", "restart", "--hold=0", check=False).out))
         self.define(a, check="true")
-        self.assertEqual(a.ctl("can", "restart", check=False).code, 0)
+        self.assertEqual(a.ctl("can", "restart", "--hold=0", check=False).code, 0)
 
     def test_a_port_that_another_service_uses_makes_a_standby_the_last_choice(self):
         a, b, _ = self.cluster

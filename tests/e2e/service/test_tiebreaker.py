@@ -56,17 +56,17 @@ class IPv4(PairCase):
     def test_a_server_of_a_healthy_pair_can_be_drained_and_stopped(self):
         self.start_pair()
         a, b = self.cluster
-        self.assertEqual([node.ctl("can", "restart", check=False).code for node in (a, b)], [0, 0])
+        self.assertEqual([node.ctl("can", "restart", "--hold=0", check=False).code for node in (a, b)], [0, 0])
         with Line(b) as client:
             client.ask("lease.take", lease="cron")
-            wait_until("a lease needs quorum", lambda: "lease 'cron' needs" in a.ctl("can", "restart", check=False).out)
+            wait_until("a lease needs quorum", lambda: "lease 'cron' needs" in a.ctl("can", "restart", "--hold=0", check=False).out)
             client.ask("lease.leave", lease="cron")
-        wait_until("the lease has ended", lambda: a.ctl("can", "restart", check=False).code == 0)
+        wait_until("the lease has ended", lambda: a.ctl("can", "restart", "--hold=0", check=False).code == 0)
         for change, code in ("del", 1), ("add", 0):
             run(["ip", "-n", self.net.names[2], "address", change, f"{self.GATEWAY}/16", "dev", "eth0"])
-            wait_until(f"can restart exits with {code}", lambda code=code: a.ctl("can", "restart", check=False).code == code)
+            wait_until(f"can restart exits with {code}", lambda code=code: a.ctl("can", "restart", "--hold=0", check=False).code == code)
         self.assertIn("depend on their tiebreaker", a.ctl("node", "drain", "--wait").err)
-        self.assertEqual(b.ctl("can", "restart", check=False).code, 1)
+        self.assertEqual(b.ctl("can", "restart", "--hold=0", check=False).code, 1)
         self.a.cut_power()
         self.wait_view(self.b, state="running", without_quorum=True)
         self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
@@ -288,11 +288,13 @@ class TwoNetworks(PairCase):
 
     @timed
     def test_the_survivor_keeps_the_address_when_the_preferred_server_returns_with_a_dead_port(self):
+        def has_claim() -> bool:  # the supervisor reports it, a moment after the daemon's view of the lease has changed
+            return "claim" in next(c for c in self.wait_view(self.b)["candidates"] if c["self"])["details"]
         self.net.second()
         self.start_pair("--priority", "20")
         self.a.cut_power()
-        view = self.wait_view(self.b, state="running", without_quorum=True, holder=self.b.node.peer_id)
-        self.assertIn("claim", next(c for c in view["candidates"] if c["self"])["details"])
+        self.wait_view(self.b, state="running", without_quorum=True, holder=self.b.node.peer_id)
+        wait_until("the survivor has a claim", has_claim)
 
         self.site.cut_off(self.a)  # until it waits for the lease, which its priority then gets it first
         self.a.restore_power()
@@ -305,8 +307,8 @@ class TwoNetworks(PairCase):
             self.count_changes(server, RTM_NEWADDR)
         self.site.heal()
         for server in (self.a, self.b):
-            view = self.wait_view(server, state="running", without_quorum=False, holder=self.b.node.peer_id)
-        self.assertNotIn("claim", next(c for c in view["candidates"] if c["self"])["details"])
+            self.wait_view(server, state="running", without_quorum=False, holder=self.b.node.peer_id)
+        wait_until("the claim has ended", lambda: not has_claim())
         self.assertEqual(self.count_changes(self.a, RTM_NEWADDR), 0)
         self.assertEqual(self.count_changes(self.b, RTM_DELADDR), 0)
 
