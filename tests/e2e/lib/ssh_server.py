@@ -52,6 +52,19 @@ NAMESPACE = """ip link set lo up && mount --bind "$0/passwd" /etc/passwd && moun
 mkdir -m 755 /run/sshd && echo ready && exec cat"""
 
 
+def end_processes(namespace: str) -> None:
+    """A session can outlast its command and sshd, and would then write into the directory while that is deleted."""
+    def kill_all() -> list[int]:
+        killed = []
+        for link in (pathlib.Path("/proc", pid, "ns/net") for pid in os.listdir("/proc") if pid.isdigit()):
+            with contextlib.suppress(OSError):
+                if os.readlink(link) == namespace:
+                    killed.append(int(link.parts[2]))
+                    os.kill(killed[-1], signal.SIGKILL)
+        return killed
+    wait_until("the sessions have ended", lambda: not kill_all())
+
+
 class SshServer(contextlib.ExitStack):
     def __init__(self, node: Node) -> None:
         super().__init__()
@@ -63,6 +76,7 @@ class SshServer(contextlib.ExitStack):
         assert holder.stdout
         assert holder.stdout.readline() == b"ready\n"
         self.enter = ["nsenter", f"--target={holder.pid}", "--net", "--mount"]
+        self.callback(end_processes, os.readlink(f"/proc/{holder.pid}/ns/net"))
         self.start_sshd()
         self.callback(self.stop_sshd)
 
