@@ -115,6 +115,7 @@ int record_parse(json_t *object, struct record *ret)
 	r.text = xstrndup(text, len);
 	r.json = json_incref(object);
 	r.author = json_string_value(json_object_get(object, "author"));
+	r.seen = json_is_object(json_object_get(object, "seen")) ? json_object_get(object, "seen") : NULL;
 	r.resources = resource_list_parse(r.report.summary, r.report.resources);
 	*ret = r;
 	return 0;
@@ -182,6 +183,8 @@ json_t *record_encode(const struct record *r)
 					       "peer", peer_id_text(&r->peer, peer), "seq", (json_int_t)r->seq));
 	if (r->author && !r->is_removed)
 		json_object_set_new(object, "author", json_string(r->author));
+	if (r->seen && !r->is_removed)
+		json_object_set(object, "seen", r->seen);
 	return object;
 }
 

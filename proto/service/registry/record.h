@@ -53,6 +53,7 @@ struct record {
 	bool is_paused;       /* RECORD_PAUSE */
 	bool is_stopped;      /* RECORD_ORDER */
 	const char *author;   /* of these two, for author_list_next(); borrowed from `json`; may be NULL */
+	json_t *seen;         /* likewise: see registry_users.c */
 	uint64_t token;       /* RECORD_START and RECORD_DISMISS; for RECORD_ORDER, the holder to restart, or 0 */
 	uint64_t time_ms;     /* RECORD_START, as are the failovers */
 	size_t failover_count;

@@ -321,8 +321,9 @@ void registry_merge(struct registry *r, struct record *take_record, uint64_t con
 	struct registry_entry *e = find_same_key(r, take_record);
 	bool is_own = take_record->kind == RECORD_CANDIDATE && peer_id_eq(&take_record->peer, &r->self);
 	bool is_defined_here = e && (e->is_attached || (r->is_restored && !e->record.is_removed));
+	const bool is_outdated = e ? record_compare(take_record, &e->record) <= 0 : has_expired(take_record, wall);
 
-	if (e ? record_compare(take_record, &e->record) <= 0 : has_expired(take_record, wall)) {
+	if (is_outdated || (e && registry_restore_users(r, &e->record, take_record, now))) {
 		record_deinit(take_record);
 	} else if (is_own && (!take_record->is_removed || is_defined_here)) {
 		refute(r, e, take_record, now);
@@ -500,7 +501,7 @@ int registry_pause(struct registry *r, const char *name, bool on, const char *au
 		return P2P_ERR_EXISTS;
 	draft.is_paused = on;
 	draft.author = author;
-	return registry_publish(r, draft, now, now);
+	return registry_publish_request(r, draft, now);
 }
 
 int registry_order(struct registry *r, const char *name, bool stop, uint64_t restart_token, const char *author,
@@ -513,7 +514,7 @@ int registry_order(struct registry *r, const char *name, bool stop, uint64_t res
 	draft.author = author;
 	if (!registry_is_listed(registry_find_service(r, name)))
 		return P2P_ERR_NOT_FOUND;
-	return registry_publish(r, draft, now, now);
+	return registry_publish_request(r, draft, now);
 }
 
 int registry_dismiss(struct registry *r, const char *lease, uint64_t token, wall_t wall, mono_t now)

@@ -106,6 +106,7 @@ struct registry_link {
 	int64_t backoff_ms;
 	bool is_behind;    /* it may have records that this node has missed */
 	bool has_skipped;  /* a record from it was dropped because its author was not a member yet */
+	char barred[LEASE_NAME_SIZE]; /* a service whose candidate it has been without a grant */
 	bool wants_resend; /* the next message asks it for all records */
 	bool is_asking;    /* the message in flight does */
 
@@ -186,7 +187,16 @@ void registry_stop_ended_services(struct registry *r, wall_t wall, mono_t now);
 
 /* Does the description leave out this non-voting member? Not even a voter can then make it a candidate. */
 bool registry_is_barred(const struct registry *r, const char *name, const struct peer_id *peer);
+/* Call it with each record that a member sends, and with each that is dropped. */
+void registry_note_barred(struct registry *r, const struct record *record);
 bool registry_accepts_from(const struct registry *r, const struct peer_id *from, const struct record *record);
+
+/* ---- registry_users.c ---- */
+
+/* Publishes a pause or an order, and notes in it which records this node has seen. */
+int registry_publish_request(struct registry *r, struct record draft, mono_t now);
+/* Call it before `winner` replaces `own`. Returns true if it has published a record that wins over both. */
+bool registry_restore_users(struct registry *r, const struct record *own, const struct record *winner, mono_t now);
 
 /* ---- registry_sync.c ---- */
 
