@@ -610,12 +610,15 @@ static int refuse_unseen_number(struct cli *c)
 
 int cmd_member_rollback(struct cli *c)
 {
-	json_t *params = NULL;
+	json_t *params = NULL, *plan = NULL;
 	int code = refuse_unseen_number(c);
 
 	if (!code)
 		code = rollback_to(c, c->argv[0], &params);
-	return code ? code : change_members(c, params);
+	if (!code)
+		code = change_run(c, &(struct change){.params = params, .ret_plan = &plan});
+	json_decref(plan);
+	return code;
 }
 
 int cmd_member_re_sign(struct cli *c)

@@ -320,6 +320,16 @@ static bool differs_from_claims(const struct control_node *n, const struct peer_
 	return !bytes_eq(claims.name, bytes_str(name));
 }
 
+/* It is no longer listed as a candidate once the description has withdrawn the service. */
+static bool keeps_withdrawn_service(const struct control_node *n, const struct peer_id *peer, const json_t *next)
+{
+	const char *service = n->services ? registry_find_barred_service(node_read_services(n), peer) : NULL;
+
+	if (!service || read_claims(n, peer).protocol >= DESCRIPTION_PROTOCOL)
+		return false;
+	return !description_grants_service(next, service, peer);
+}
+
 static void warn_of_older_members(const struct control_node *n, const struct member_list *after, const json_t *next,
 	size_t lost_rights, json_t *warnings)
 {
@@ -329,7 +339,9 @@ static void warn_of_older_members(const struct control_node *n, const struct mem
 	if (!text)
 		return;
 	for (size_t i = 0; i < after->count && !differs; i++)
-		differs = differs_from_claims(n, &after->peers[i], next);
+		differs = differs_from_claims(n, &after->peers[i], next) ||
+			  (!member_list_is_voter(after, &after->peers[i]) &&
+				  keeps_withdrawn_service(n, &after->peers[i], next));
 	json_array_append_new(
 		warnings, json_pack("{s:s, s:s, s:o}", "type", differs ? "description_pending" : "description_ignored",
 				  "severity", "warning", "text", text));

@@ -102,8 +102,10 @@ void registry_drop_former_members(struct registry *r, struct registry_service *s
 
 		if (record->is_removed && !has_candidate) /* is_obsolete() needs it */
 			continue;
-		if (is_of_former_member(r, record))
-			registry_delete_entry(r, s->entries[i]);
+		if (!is_of_former_member(r, record))
+			continue;
+		registry_note_barred(r, record);
+		registry_delete_entry(r, s->entries[i]);
 	}
 }
 

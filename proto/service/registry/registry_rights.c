@@ -3,6 +3,8 @@
  *
  * Records are not signed, so a node judges them by the member that sends them. Since those members do the same, a
  * record of any other member reaches neither a voter nor a candidate. */
+#include <string.h>
+
 #include "proto/p2pos/description.h"
 #include "proto/service/registry/registry_private.h"
 
@@ -15,6 +17,25 @@ bool registry_is_barred(const struct registry *r, const char *name, const struct
 	if (!description_has_services(r->description))
 		return false;
 	return !description_grants_service(r->description, name, peer);
+}
+
+void registry_note_barred(struct registry *r, const struct record *record)
+{
+	struct registry_link *link = registry_find_link(r, &record->peer);
+
+	if (record->kind != RECORD_CANDIDATE || !link)
+		return;
+	if (!record->is_removed && registry_is_barred(r, record->name, &record->peer))
+		memcpy(link->barred, record->name, sizeof(link->barred));
+	else if (strcmp(link->barred, record->name) == 0)
+		link->barred[0] = '\0';
+}
+
+const char *registry_find_barred_service(const struct registry *r, const struct peer_id *peer)
+{
+	const struct registry_link *link = registry_find_link(r, peer);
+
+	return link && link->barred[0] ? link->barred : NULL;
 }
 
 bool registry_may_operate(const struct registry *r, const char *name, const struct peer_id *peer)

@@ -388,11 +388,29 @@ class Upgrade(unittest.TestCase):
             self.assertEqual((answer.code, warning in answer.out), (75, True), answer.err)
         self.assertEqual(apply("--json").json["warnings"][-1]["type"], "description_pending")
         self.assertEqual(path.read_text(), new.ctl("cluster", "export").out)
+        before = new.json("member", "list")["hash"]
+        change_members(c, new, "tag", "old1", "role=web")
+        self.assertEqual(change_members(c, new, "rollback", before, check=False).code, 75)
+        path.write_text(new.ctl("cluster", "export").out)
         old.stop()
         old.runner = []
         old.start()
         wait_until("the description holds", lambda: apply().code == 0)
         self.assertNotIn("description_ignored", list_problems(new))
+
+    def test_a_withdrawn_service_is_pending_while_an_older_worker_keeps_it(self) -> None:
+        c = self.enterContext(Cluster(2)).form()
+        new, old = c
+        change_members(c, new, "role", "non-voting", old.peer_id)
+        db = Service(self, "db")
+        db.add(new, "running")
+        grant_service(c, "db", old)
+        db.add(old, "standby")
+        restart_as_older(old)
+        wait_until("the status names it", lambda: "description_ignored" in list_problems(new))
+        for _ in range(2):
+            file = {**json.loads(new.ctl("cluster", "export").out), "services": {}}
+            self.assertEqual(apply_description(new, file, "--force", check=False).code, 75)
 
 
 class Alone(unittest.TestCase):
