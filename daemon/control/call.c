@@ -33,6 +33,8 @@ struct ticket {
 	bool is_recorded;                   /* the operation is in the timeline */
 	mono_t began;
 	struct timer limit;
+	call_handler *next; /* of call_after_validation(), as are the owned parameters */
+	json_t *params;
 };
 
 /* The proof that a handler answered: there is one in each call, and it is given out once. */
@@ -64,6 +66,7 @@ static void ticket_free(struct ticket *t)
 	assert(!t->client && !list_is_linked(&t->node));
 	loop_timer_stop(t->of->loop, &t->limit);
 	json_decref(t->id);
+	json_decref(t->params);
 	free(t->operation);
 	free(t);
 }
@@ -338,15 +341,50 @@ struct answer *call_refuse_param(struct call *c, const char *param, const char *
 		param, param[0] ? ": " : "", sentence);
 }
 
-struct answer *call_later(struct call *c, struct ticket **ret_ticket)
+static struct ticket *keep_ticket(struct call *c)
 {
 	struct ticket *t = take_ticket(c);
 
-	record_operation(t);
-	list_append(&c->client->tickets, &t->node);
-	c->client->calls++;
+	if (!list_is_linked(&t->node)) {
+		list_append(&c->client->tickets, &t->node);
+		c->client->calls++;
+	}
 	loop_timer_in_ms(t->of->loop, &t->limit, CALL_MS_MAX);
-	*ret_ticket = t;
+	return t;
+}
+
+struct answer *call_later(struct call *c, struct ticket **ret_ticket)
+{
+	record_operation(c->ticket);
+	*ret_ticket = keep_ticket(c);
+	return &c->answer;
+}
+
+static void continue_call(void *arg)
+{
+	struct ticket *t = arg;
+	json_t *params = t->params; /* the answer frees the ticket */
+	struct call c = {.client = t->client, .ticket = t, .method = t->method, .params = params};
+
+	t->params = NULL;
+	if (!t->client || t->client->control->is_stopping || t->of->is_stopping)
+		ticket_fail(t, RPC_ERR_SHUTTING_DOWN, NULL);
+	else
+		(void)t->next(&c);
+	json_decref(params);
+}
+
+struct answer *call_after_validation(struct call *c, const struct validation_scope *scope, call_handler *next)
+{
+	const struct service_lookup *services = call_node(c)->services;
+
+	if (!c->ticket->id || c->client->has_hung_up) /* such a caller does not stay */
+		return next(c);
+	if (!services || !services->validate(c->client->control, scope, continue_call, c->ticket))
+		return next(c);
+	c->ticket->next = next;
+	c->ticket->params = json_deep_copy(c->params);
+	(void)keep_ticket(c);
 	return &c->answer;
 }
 

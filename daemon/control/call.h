@@ -75,6 +75,12 @@ struct answer *call_refuse_param(struct call *c, const char *param, const char *
 /* The ticket answers `timeout` by itself after CALL_MS_MAX; it is still to be answered then. */
 struct answer *call_later(struct call *c, struct ticket **ret_ticket);
 
+typedef struct answer *call_handler(struct call *c);
+
+/* Passes the call to `next` once the services have been validated, unless the client has gone by then. */
+struct validation_scope;
+struct answer *call_after_validation(struct call *c, const struct validation_scope *scope, call_handler *next);
+
 /* Another limit than CALL_MS_MAX, from now. */
 void ticket_limit(struct ticket *t, int64_t ms);
 /* False when the answer would go nowhere: work for it may be left out. */
@@ -101,8 +107,6 @@ void ticket_progress(struct ticket *t, unsigned num, unsigned total, const char 
 	const char *fmt, ...) __attribute__((format(printf, 5, 6)));
 
 /* ---- for client.c and dispatch.c ---- */
-
-typedef struct answer *call_handler(struct call *c);
 
 /* A whole request: finds the handler, checks role and parameters, runs it. Whatever happens,
  * the client gets one answer (unless `req` is a notification). `batch` may be NULL. */

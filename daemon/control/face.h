@@ -103,11 +103,20 @@ struct contact_lookup {
 	size_t (*list_group)(const struct control_node *n, struct bytes name, struct peer_id *ret);
 };
 
+/* Whose supervisors validate their services. */
+struct validation_scope {
+	bool this_node;
+	bool held_services;  /* the standbys of the services that this node holds */
+	const char *service; /* the standbys of this one; may be NULL */
+};
+
 /* What the core and the leases may know of the services. */
 struct service_lookup {
 	const struct registry *(*read)(const struct control_node *n); /* service_drive_read() */
 	bool (*knows)(const struct control_node *n, const char *name);
-	bool (*validate)(struct control *c, void (*on_done)(void *arg), void *arg); /* service_clients_validate() */
+	/* If it returns true, `on_done` follows once the registry has the results, or after a few seconds. */
+	bool (*validate)(
+		struct control *c, const struct validation_scope *scope, void (*on_done)(void *arg), void *arg);
 };
 
 struct control_node {

@@ -57,7 +57,7 @@ static void wake(struct service_drive *d)
 /* ---- facts ---- */
 
 /* A member that runs the Go implementation does not list the protocol, and is never contacted. */
-static uint64_t find_connection(const struct service_drive *d, const struct peer_id *peer, const char *protocol)
+uint64_t service_drive_find_connection(const struct service_drive *d, const struct peer_id *peer, const char *protocol)
 {
 	const uint64_t conn = swarm_find(d->o.swarm, peer);
 
@@ -80,8 +80,9 @@ static void update_members(struct service_drive *d)
 		if (!peer_id_is_none(&m.peer))
 			members[count++] = (struct registry_member){.peer = m.peer, .is_online = m.self || m.online,
 				.is_non_voting = m.is_non_voting,
-				.is_drained = !wall_is_zero(m.drained_at), .conn = find_connection(d, &m.peer, PROTOCOL_SERVICES),
-				.can_probe = find_connection(d, &m.peer, PROTOCOL_PORT_PROBE) != 0,
+				.is_drained = !wall_is_zero(m.drained_at),
+				.conn = service_drive_find_connection(d, &m.peer, PROTOCOL_SERVICES),
+				.can_probe = service_drive_find_connection(d, &m.peer, PROTOCOL_PORT_PROBE) != 0,
 				.heard_at = wall_is_zero(m.last_seen) ? MONO_ZERO : mono_add_ms(now(d),
 				wall_diff_ms(m.last_seen, at))};
 	registry_set_description(d->registry, held->granted);
@@ -165,14 +166,20 @@ static void send_records(struct service_drive *d, const struct registry_decision
 		on_acknowledged(p, err, BYTES_NONE);
 }
 
+int service_drive_receive(struct service_drive *d, const struct peer_id *from, uint64_t conn, struct bytes text)
+{
+	if (d->are_members_stale)
+		update_members(d);
+	wake(d);
+	return registry_receive(d->registry, from, conn, text, wall(d), now(d));
+}
+
 static void on_records(void *arg, struct ask_call *call, int err, struct bytes text)
 {
 	struct service_drive *d = arg;
 
-	if (d->are_members_stale)
-		update_members(d);
 	if (!err)
-		err = registry_receive(d->registry, ask_call_peer(call), ask_call_conn(call), text, wall(d), now(d));
+		err = service_drive_receive(d, ask_call_peer(call), ask_call_conn(call), text);
 	if (err) {
 		log_info("SERVICE", "message_refused", kv_peer("peer_id", ask_call_peer(call)),
 			kv_text("protocol", "services"), kv_err("reason", err));
@@ -180,7 +187,6 @@ static void on_records(void *arg, struct ask_call *call, int err, struct bytes t
 		return;
 	}
 	ask_answer(call, registry_answer(d->registry));
-	wake(d);
 }
 
 /* ---- decisions ---- */

@@ -37,12 +37,16 @@ void service_drive_notify_leases(struct service_drive *d);
 /* The registry, with the leases as they are at this moment. Read it before the next call of this driver. */
 const struct registry *service_drive_read(struct service_drive *d);
 
-/* Is there a service with this name? Accepts NULL. */
+/* Returns 0 unless the member is connected, and lists the protocol. */
+uint64_t service_drive_find_connection(const struct service_drive *d, const struct peer_id *peer, const char *protocol);
+
 /* See registry_may_operate(). */
 bool service_drive_may_run(struct service_drive *d, const char *name);
+/* Is there a service with this name? Accepts NULL. */
 bool service_drive_knows(const struct service_drive *d, const char *name);
 
 /* These call the matching functions of registry.h with the current time. */
+int service_drive_receive(struct service_drive *d, const struct peer_id *from, uint64_t conn, struct bytes text);
 int service_drive_report(struct service_drive *d, const char *name, const struct report *report);
 int service_drive_set_evidence(struct service_drive *d, const char *name, const struct report_evidence *evidence);
 int service_drive_clear_failure(struct service_drive *d, const char *name);

@@ -6,6 +6,7 @@
 #include "daemon/service/api/service_clients.h"
 #include "daemon/service/api/service_metrics.h"
 #include "daemon/service/api/service_status.h"
+#include "daemon/service/api/standby_check.h"
 #include "daemon/control/face.h"
 #include "daemon/lease/feature.h"
 
@@ -30,7 +31,7 @@ static bool knows_service(const struct control_node *n, const char *name)
 static void start(void *state, struct control_node *n)
 {
 	static const struct service_lookup lookup = {
-		.read = read_registry, .knows = knows_service, .validate = service_clients_validate};
+		.read = read_registry, .knows = knows_service, .validate = standby_check_start};
 	struct service_feature *f = state;
 
 	f->node = n;
@@ -47,6 +48,7 @@ static void start(void *state, struct control_node *n)
 		.start = n->start,
 		.on_event = on_registry_event,
 		.arg = f});
+	standby_check_serve(f);
 	n->services = &lookup;
 }
 
@@ -64,7 +66,10 @@ static void on_event(void *state, const struct feature_event *e)
 		(void)service_drive_dismiss(f->drive, e->name, (uint64_t)e->number); /* if full, others still list it */
 		break;
 	case ON_CLIENT_INPUT_END: service_clients_disconnect(e->client); break;
-	case ON_CONTROL_CLOSING: service_clients_close(f); break;
+	case ON_CONTROL_CLOSING:
+		standby_check_close(f);
+		service_clients_close(f);
+		break;
 	default: break;
 	}
 }

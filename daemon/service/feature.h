@@ -10,6 +10,8 @@ struct service_feature {
 	struct control_node *node;
 	struct service_drive *drive;
 	struct list clients, moves, validations; /* service_clients.h */
+	struct list questions;                   /* standby_check.h */
+	size_t check_count;
 };
 
 extern const struct feature service_feature_table;

@@ -63,6 +63,9 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/port-probe/1.0.0*
 	Asks a member to connect to a port of a service, as a client would.
 
+*/p2pos/validate/1.0.0*
+	Asks a standby to validate its services now, before a move or a restart.
+
 */p2pos/status/1.0.0*
 	Returns what the node knows about each member.
 

@@ -24,6 +24,7 @@
 #define PROTOCOL_LEASE_CHANNEL    "/p2pos/lease-channel/1.0.0"
 #define PROTOCOL_SERVICES         "/p2pos/services/1.0.0"
 #define PROTOCOL_PORT_PROBE       "/p2pos/port-probe/1.0.0"
+#define PROTOCOL_VALIDATE         "/p2pos/validate/1.0.0"
 #define PROTOCOL_INVITE           "/p2pos/invite/1.0.0"
 #define PROTOCOL_HISTORY          "/p2pos/history/1.0.0"
 #define PROTOCOL_ASK              "/p2pos/ask/1.0.0"

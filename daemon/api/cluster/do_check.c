@@ -72,8 +72,9 @@ static void on_start_checked(void *arg)
 	struct pending_check *p = arg;
 	const struct client *client = ticket_client(p->ticket);
 	const struct service_lookup *services = client ? client->control->node->services : NULL;
+	const struct validation_scope scope = {.this_node = true, .held_services = p->op.kind == OPERATION_STOP};
 
-	if (!services || !services->validate(client->control, on_validated, p))
+	if (!services || !services->validate(client->control, &scope, on_validated, p))
 		on_validated(p);
 }
 

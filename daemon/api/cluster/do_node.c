@@ -212,7 +212,7 @@ static bool note_drain_user(struct call *c, bool *ret_is_new)
 	return author_list_join(&n->drain_users, call_author(c), NULL);
 }
 
-struct answer *do_NODE_DRAIN(struct call *c)
+static struct answer *drain_node(struct call *c)
 {
 	static const char *const needs_safe[] = {"timeout_ms", "background", "permanent"};
 	const bool waits = call_flag(c, "safe");
@@ -232,6 +232,13 @@ struct answer *do_NODE_DRAIN(struct call *c)
 	if (waits || (!call_flag(c, "force") && drain_run_is_immediate(call_client(c)->control)))
 		return drain_run_join(c, is_new_user);
 	return plain_drain_set(c, true);
+}
+
+struct answer *do_NODE_DRAIN(struct call *c)
+{
+	if (call_flag(c, "force") && !call_flag(c, "safe"))
+		return drain_node(c);
+	return call_after_validation(c, &(struct validation_scope){.held_services = true}, drain_node);
 }
 
 struct answer *do_NODE_UNDRAIN(struct call *c)

@@ -285,7 +285,7 @@ static struct answer *refuse_outcome(struct call *c, const char *verb, const cha
 		o->detail[0] ? ": " : "", o->detail);
 }
 
-struct answer *do_SERVICE_MOVE(struct call *c)
+static struct answer *move_service(struct call *c)
 {
 	const struct control_node *n = call_node(c);
 	const struct consequence *blocker;
@@ -315,6 +315,11 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 		answer = answer_change(c, name, false);
 	consequences_deinit(&list);
 	return answer;
+}
+
+struct answer *do_SERVICE_MOVE(struct call *c)
+{
+	return call_after_validation(c, &(struct validation_scope){.service = call_text(c, "service")}, move_service);
 }
 
 /* `warnings` is borrowed, and may be NULL. */

@@ -97,8 +97,7 @@ void service_clients_disconnect(struct client *client)
 
 /* ---- validations ---- */
 
-#define VALIDATION_WAIT_MS 4000 /* then the caller gets the last result */
-#define VALIDATIONS_MAX    16   /* callers that wait; further ones get the last result */
+#define VALIDATIONS_MAX 16 /* callers that wait; further ones get the last result */
 
 struct waiting_validation {
 	struct list node; /* in service_feature.validations */
@@ -164,7 +163,7 @@ bool service_clients_validate(struct control *c, void (*on_done)(void *arg), voi
 	*w = (struct waiting_validation){
 		.loop = c->loop, .limit = TIMER(end_validation, w), .request = request, .on_done = on_done, .arg = arg};
 	list_append(&f->validations, &w->node);
-	loop_timer_in_ms(c->loop, &w->limit, VALIDATION_WAIT_MS);
+	loop_timer_in_ms(c->loop, &w->limit, SERVICE_VALIDATION_MS);
 	return true;
 }
 

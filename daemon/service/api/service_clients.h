@@ -10,6 +10,7 @@
 #include "proto/view/alert.h"
 
 #define SERVICE_MOVE_MS 300000 /* for the stop and the start together; then the call fails with `timeout` */
+#define SERVICE_VALIDATION_MS 4000   /* then the caller gets the last result */
 
 /* Passes the report on. Returns P2P_ERR_EXISTS if another connection reports for the name, or else the result of
  * registry_report(). */
@@ -17,7 +18,7 @@ int service_clients_report(struct client *client, const char *name, const struct
 bool service_clients_is_reporter(struct client *client, const char *name);
 
 /* Asks the supervisors to validate their services now. If it returns true, `on_done` follows once all have sent the
- * result, or after 4 s. It returns false if no supervisor can, or if too many callers wait. */
+ * result, or at the limit. It returns false if no supervisor can, or if too many callers wait. */
 bool service_clients_validate(struct control *c, void (*on_done)(void *arg), void *arg);
 /* `served` is the last request that the evidence of this supervisor answers; NULL if it takes no requests. */
 void service_clients_note_validation(struct control *c, const char *name, const json_t *served);

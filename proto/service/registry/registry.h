@@ -89,6 +89,12 @@ int registry_receive(
 /* The answer to the message that registry_receive() has just taken. It is static. */
 struct bytes registry_answer(const struct registry *r);
 
+/* Writes a message for registry_receive() with as many of this node's reports as fit, the last change first. */
+void registry_write_own_reports(const struct registry *r, struct buf *out);
+
+/* Returns a service that this member has been refused for lack of a grant, and has not removed since, or NULL. */
+const char *registry_find_barred_service(const struct registry *r, const struct peer_id *peer);
+
 /* Reports the answer to a REGISTRY_SEND, before registry_sent(). */
 void registry_read_answer(struct registry *r, uint64_t conn, struct bytes answer);
 /* Reports the outcome of a REGISTRY_SEND. Every send must have one within a few seconds. */

@@ -78,6 +78,8 @@ void registry_set_members(struct registry *r, const struct registry_member *memb
 			links[i] = *old;
 		else if (old) /* a member may send before this node has learned that it also receives */
 			links[i].has_skipped = old->has_skipped;
+		if (old)
+			memcpy(links[i].barred, old->barred, sizeof(old->barred));
 		if (!old || old->member.is_online != m->is_online || old->member.is_drained != m->is_drained ||
 			old->member.conn != m->conn)
 			registry_mark_changed(r, &m->peer);
@@ -187,6 +189,7 @@ int registry_receive(
 
 		if (record_parse(object, &record))
 			continue;
+		registry_note_barred(r, &record);
 		if (must_skip(r, &record) || !registry_accepts_from(r, from, &record)) {
 			link->has_skipped |= is_news(r, &record);
 			record_deinit(&record);
@@ -251,6 +254,24 @@ static void write_message(struct registry *r, struct registry_link *link)
 		link->sending = e->change;
 	}
 	(void)buf_put_str(&r->text, link->confirming ? "],\"confirm\":true}" : end);
+}
+
+void registry_write_own_reports(const struct registry *r, struct buf *out)
+{
+	const char *separator = "";
+
+	(void)buf_put_str(out, "{\"more\":true,\"records\":[");
+	for (const struct list *node = r->changes.prev; node != &r->changes; node = node->prev) {
+		const struct record *record = &entry_of(node)->record;
+
+		if (record->kind != RECORD_CANDIDATE || !peer_id_eq(&record->peer, &r->self))
+			continue;
+		if (out->len + strlen(record->text) > REGISTRY_MESSAGE_BYTES)
+			break;
+		(void)buf_printf(out, "%s%s", separator, record->text);
+		separator = ",";
+	}
+	(void)buf_put_str(out, "]}");
 }
 
 bool registry_next_send(struct registry *r, mono_t now, struct registry_decision *ret)
