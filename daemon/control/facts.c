@@ -150,6 +150,7 @@ struct consequences facts_predict_move(const struct control_node *n, enum operat
 	char id[PEER_ID_TEXT_SIZE];
 
 	if (n->services && !peer_id_is_none(target)) {
+		op.target.peer = *target;
 		op.target.name = peer_names_label(n, target, id);
 		describe_target(n, name, target, &op.target);
 	}

@@ -247,8 +247,27 @@ static void predict_target(struct consequences *list, const struct operation *op
 	}
 }
 
-static void predict_move(struct consequences *list, const struct operation *op, const struct service_facts *s)
+/* That server has been told that it may stop, and does not ask again. */
+static void predict_turn(struct consequences *list, const struct operation *op, const struct node_facts *f)
 {
+	const struct service_facts *s = node_facts_find_service(f, op->name);
+	const struct lease_facts *turn = node_facts_find_lease(f, LEASE_RESTART);
+
+	if (!turn || !turn->holder_token)
+		return;
+	if (op->target.role != TARGET_ANY && !peer_id_eq(&op->target.peer, &turn->holder))
+		return;
+	for (const struct candidate_facts *c = s->candidates; c < s->candidates + s->candidate_count; c++)
+		if (c->state == REPORT_STANDBY && c->server != NO_SERVER &&
+			peer_id_eq(&f->servers[c->server].peer, &turn->holder))
+			add_obstacle(list, op, CONSEQUENCE_TARGET_NOT_READY, turn->holder_name,
+				"holds the restart lease, and may stop at any moment", "");
+}
+
+static void predict_move(struct consequences *list, const struct operation *op, const struct node_facts *f)
+{
+	const struct service_facts *s = node_facts_find_service(f, op->name);
+
 	assert(s);
 	if (op->target.role == TARGET_HOLDER && s->state == REGISTRY_STATE_RUNNING)
 		return; /* nothing changes */
@@ -264,6 +283,7 @@ static void predict_move(struct consequences *list, const struct operation *op, 
 		add_obstacle(list, op, CONSEQUENCE_NO_HOLDER, "", "it has no holder", s->problem ? s->problem : "");
 	else
 		predict_target(list, op, s);
+	predict_turn(list, op, f);
 	consequences_predict_emptied_tables(list, s);
 	if (list->count == 0)
 		consequences_add(list, CONSEQUENCE_SERVICE_MOVES, SEVERITY_INFO, s->name, "service '%s' moves to %s",
@@ -288,7 +308,7 @@ static void predict_release(struct consequences *list, const struct operation *o
 
 	assert(s || l);
 	if (s)
-		predict_move(list, op, s);
+		predict_move(list, op, f);
 	else if (consequences_is_plain_lease(f, l))
 		consequences_predict_plain_lease(list, l, true);
 }
@@ -321,7 +341,7 @@ struct consequences consequences_predict(const struct operation *op, const struc
 	case OPERATION_UPGRADE:
 	case OPERATION_LEAVE: consequences_predict_stop(&list, op, f); break;
 	case OPERATION_STOP_SERVICE: predict_service_stop(&list, op, node_facts_find_service(f, op->name)); break;
-	case OPERATION_MOVE: predict_move(&list, op, node_facts_find_service(f, op->name)); break;
+	case OPERATION_MOVE: predict_move(&list, op, f); break;
 	case OPERATION_RELEASE: predict_release(&list, op, f); break;
 	case OPERATION_PUBLISH: consequences_predict_change(&list, &op->change, f); break;
 	}

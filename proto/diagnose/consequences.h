@@ -31,6 +31,7 @@ enum target_role { TARGET_ANY, TARGET_NO_CANDIDATE, TARGET_HOLDER, TARGET_NOT_RE
 /* The node to which a service should move. The texts are borrowed, and unused with TARGET_ANY. */
 struct operation_target {
 	enum target_role role;
+	struct peer_id peer;
 	const char *name;
 	const char *reason; /* why it is not ready; may be empty */
 	char loss[RESOURCE_LIST_LOSS_SIZE]; /* the resources that it lacks; may be empty */

@@ -7,11 +7,11 @@ from typing import Any
 
 from lib.addresses import CIDR, LONG_TERM, V4, V6, AddressCase
 from lib.candidate import read_service
-from lib.leases import wait_voter_set
+from lib.leases import wait_shown, wait_voter_set
 from lib.resources import SystemdCase
 from lib.services import Service, Supervisor
 from lib.terminal import unwrap
-from p2pos import Cluster, Node, long_test, run, wait_until
+from p2pos import Cluster, Node, long_test, run, timed, wait_until
 
 
 def read_own(node: Node, service: str) -> Any:
@@ -71,6 +71,35 @@ class Files(unittest.TestCase):
         self.assertIn("would not run on this node after a restart", unwrap(a.ctl("can", "restart", "--hold=0", check=False).out))
         self.define(a, check="true")
         self.assertEqual(a.ctl("can", "restart", "--hold=0", check=False).code, 0)
+
+    @timed  # a validation that takes 4 s is not waited for
+    def test_a_standby_whose_program_has_just_vanished_is_not_relied_on(self):
+        a, b, _ = self.cluster
+        app = self.s.dir / "app"
+        app.write_text("#!/bin/sh\nexec sleep 1000\n")
+        app.chmod(0o755)
+        for node, state in (a, "running"), (b, "standby"):
+            self.define(node, resources=[{"command": [str(app)]}])
+            self.start(node, state)
+        for command, code in ("can restart --hold=0", 1), ("node drain", 1), ("node drain --wait --timeout 1s", 75):
+            wait_until("a restart is safe", lambda: a.ctl("can", "restart", "--hold=0", check=False).code == 0)
+            app.rename(self.s.dir / "old")
+            self.assertEqual(a.ctl(*command.split(), check=False).code, code)
+            self.assertEqual([c["last_choice"] for c in read_service(a, "web")["candidates"] if not c["self"]], [True])
+            (self.s.dir / "old").rename(app)
+        self.assertEqual([e for e in a.json("timeline")["events"] if e.get("what") == "drained"], [])
+
+    def test_no_service_moves_to_a_standby_that_may_restart(self):
+        a, b, c = self.cluster
+        for node, state in (a, "running"), (b, "standby"):
+            self.define(node, check="true")
+            self.start(node, state)
+        wait_until("it may restart", lambda: b.ctl("can", "restart", "--hold", "5m", check=False).code == 0)
+        wait_shown(c, "restart", b)
+        for target in [], [b.peer_id]:
+            self.assertIn("may stop at any moment", unwrap(c.ctl("service", "move", "web", *target, check=False).err))
+        b.ctl("node", "undrain")
+        self.assertTrue(b.json("service", "move", "web")["changed"])
 
     def test_a_port_that_another_service_uses_makes_a_standby_the_last_choice(self):
         a, b, _ = self.cluster
