@@ -301,8 +301,7 @@ finish() {
 change() {
   unpack
   check_upgrade
-  # The hold is short, because a restarted voter waits for the longest term before it votes again. If the update takes
-  # longer, other nodes see this member as offline, which also keeps them from restarting.
+  # If the update takes longer, other nodes see this member as offline, which also keeps them from restarting.
   may_restart --hold 30s
   trap 'abort_trial restart; exit 1' EXIT
   trap 'exit 1' INT TERM HUP

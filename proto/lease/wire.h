@@ -22,6 +22,7 @@
 #define LEASE_PROMISE_BYTES 36
 #define LEASE_NUMBER_MAX    (INT64_C(1) << 53) /* the largest integer that every JSON reader keeps exactly */
 #define LEASE_RESTART       "restart"          /* held by a node that goes down, so that only one does at a time */
+#define LEASE_RESTART_HOLD_MS_MAX 300000             /* the longest turn that a caller can ask for */
 #define LEASE_JOB_PREFIX    "job."             /* of the leases of `p2posctl once` */
 
 /* The name of the job that has this lease; NULL for any other lease. */

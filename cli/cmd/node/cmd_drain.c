@@ -152,8 +152,9 @@ int cmd_node_drain(struct cli *c)
 static void print_undrained(struct cli *c, json_t *r)
 {
 	(void)c;
-	puts(json_is_true(json_object_get(r, "changed")) ? "this node is back in service"
-							 : "this node was not drained");
+	puts(json_is_true(json_object_get(r, "changed"))
+			? "this node is back in service"
+			: "this node was not drained, and has given up any turn to restart");
 }
 
 int cmd_node_undrain(struct cli *c)

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* can restart, can upgrade, can remove: ask the daemon whether an operation is safe. */
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #include "cli/cmd.h"
 #include "cli/local/identity.h"
@@ -24,9 +21,7 @@
 
 #define CONFIRM_MS 500 /* between the two checks; the members batch their metadata for 200 ms */
 
-/* The range of --hold, which becomes the term of the lease. */
 #define HOLD_MIN_MS  5000
-#define HOLD_MAX_MS  300000
 #define TURN_WAIT_MS 20000 /* p2posd waits 15 s for the lease */
 
 static void print_answer(struct cli *c, json_t *r)
@@ -122,40 +117,6 @@ static bool has_lost_credential(struct cli *c)
 	return is_lost;
 }
 
-/* Starts a background process that holds the restart lease for the duration `hold`. The command under the lease writes
- * a line when it starts, which shows that the lease was acquired. `ret_code` is then 0, and otherwise the exit code of
- * that process. */
-static int hold_restart_lease(struct cli *c, const char *hold, int *ret_code)
-{
-	int pipes[2], status = 0;
-	char line[8];
-	pid_t pid;
-
-	if (pipe2(pipes, O_CLOEXEC))
-		return out_fail(
-			c, CLI_SOFTWARE, "raise the limit on open files: ulimit -n 1024", "cannot start a process");
-	(void)fflush(NULL);
-	pid = fork();
-	if (pid == 0) {
-		int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-
-		(void)setsid();
-		(void)dup2(null, STDIN_FILENO);
-		(void)dup2(pipes[1], STDOUT_FILENO);
-		(void)dup2(null, STDERR_FILENO);
-		execl("/proc/self/exe", "p2posctl", "--socket", rpc_socket_path(c), "--timeout", "15s", "lease", "run",
-			LEASE_RESTART, "--term", hold, "--", "sh", "-c", "echo held; exec sleep \"$0\" >/dev/null",
-			hold, (char *)NULL);
-		_exit(CLI_SOFTWARE);
-	}
-	close(pipes[1]);
-	*ret_code = pid > 0 && read(pipes[0], line, sizeof(line)) > 0 ? 0 : CLI_FAILED;
-	close(pipes[0]);
-	if (*ret_code && pid > 0 && waitpid(pid, &status, 0) == pid && WEXITSTATUS(status))
-		*ret_code = WEXITSTATUS(status);
-	return 0;
-}
-
 static bool is_last_standby_with_fallback(const struct view_service *service)
 {
 	struct pg_status primary;
@@ -204,33 +165,25 @@ static int check_again(struct cli *c)
 	return code ? code : show_check(c, check);
 }
 
-static int hold_turn(struct cli *c, const char *hold)
-{
-	int hold_code = 0;
-	const int code = hold_restart_lease(c, hold, &hold_code);
-
-	if (code)
-		return code;
-	return hold_code ? show_refusal(c, "timed out after 15 s waiting for lease '" LEASE_RESTART "'")
-			 : check_again(c);
-}
-
 static void print_turn(struct cli *c, const json_t *turn)
 {
 	out_note(c, "the others wait up to %lld s for this restart; to cancel: p2posctl node undrain",
 		out_number(turn, "left_ms") / 1000);
 }
 
-static int reserve_turn(struct cli *c, bool is_local)
+/* `hold_ms` is 0 for the default turn. */
+static int reserve_turn(struct cli *c, bool is_local, int64_t hold_ms)
 {
 	char reason[320] = "this server cannot get or renew the restart lease", error[32];
 	json_t *turn = NULL;
 	int code = rpc_try(c, "node.reserve_restart",
-		json_pack("{s:b, s:b}", "upgrade", strcmp(c->argv[0], "upgrade") == 0, "local", is_local), TURN_WAIT_MS,
-		&turn, error);
+		json_pack("{s:b, s:b, s:I}", "upgrade", strcmp(c->argv[0], "upgrade") == 0, "local", is_local,
+			"hold_ms", (json_int_t)hold_ms),
+		TURN_WAIT_MS, &turn, error);
 	/* A user with read access only asks, and a client on this server may hold the lease for this restart.
 	 * A p2posd that is still to be upgraded asks for no turn, and has no method for one. */
-	const bool only_asks = is_local || code == CLI_NOPERM || (code && strcmp(error, "busy") == 0);
+	const bool only_asks = code && !hold_ms && strcmp(error, "timeout") != 0 &&
+			       (is_local || code == CLI_NOPERM || strcmp(error, "busy") == 0);
 
 	if (code && (is_turn_taken(c, true, reason, sizeof(reason)) || !only_asks))
 		return show_refusal(c, reason);
@@ -244,7 +197,7 @@ static int reserve_turn(struct cli *c, bool is_local)
 }
 
 /* The check is safe. Without --hold, only a server that others depend on waits for its turn. */
-static int take_turn(struct cli *c, json_t *take_check, const char *hold)
+static int take_turn(struct cli *c, json_t *take_check, int64_t hold_ms)
 {
 	const bool is_default = !cli_given(c, "hold");
 	struct view_safety safety = {0};
@@ -253,23 +206,23 @@ static int take_turn(struct cli *c, json_t *take_check, const char *hold)
 	char reason[320];
 
 	(void)view_decode_safety(take_check, &safety, &error); /* is_safe() has decoded it */
-	is_taken = !(is_default && safety.takes_turn) && is_turn_taken(c, !hold, reason, sizeof(reason));
-	if (!is_taken && !is_default && !hold)
+	is_taken = !(is_default && safety.takes_turn) && is_turn_taken(c, !hold_ms, reason, sizeof(reason));
+	if (!is_taken && !is_default && !hold_ms)
 		return show_check(c, take_check);
 	json_decref(take_check);
 	if (is_taken)
 		return show_refusal(c, reason);
-	return hold ? hold_turn(c, hold) : reserve_turn(c, !safety.takes_turn);
+	return reserve_turn(c, is_default && !safety.takes_turn, hold_ms);
 }
 
 static int check_restart(struct cli *c)
 {
 	const char *given = cli_value(c, "hold"), *hold = given && strcmp(given, "0") != 0 ? given : NULL;
-	int64_t ms = HOLD_MIN_MS;
+	int64_t ms = 0;
 	json_t *check = NULL;
 	int code;
 
-	if (hold && (cli_duration_ms(hold, &ms) || ms < HOLD_MIN_MS || ms > HOLD_MAX_MS))
+	if (hold && (cli_duration_ms(hold, &ms) || ms < HOLD_MIN_MS || ms > LEASE_RESTART_HOLD_MS_MAX))
 		return out_fail(c, CLI_USAGE, "write it like 2m, from 5s to 5m",
 			"--hold must be 0, or a duration between 5s and 5m, not '%s'", hold);
 	if (has_lost_credential(c))
@@ -283,7 +236,7 @@ static int check_restart(struct cli *c)
 	}
 	if (code)
 		return code;
-	return is_safe(check) ? take_turn(c, check, hold) : show_check(c, check);
+	return is_safe(check) ? take_turn(c, check, ms) : show_check(c, check);
 }
 
 static void describe_quorum(const json_t *r, char *to, size_t size)

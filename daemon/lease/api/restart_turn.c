@@ -18,7 +18,7 @@
 #define WAIT_MS      15000  /* longer than the term of a server that has stopped */
 #define WAIT_POLL_MS 5
 #define HELD_POLL_MS 250
-#define NOTE_KEY     "restart_turn" /* "TOKEN LEFT_MS"; a local turn has the token 0 */
+#define NOTE_KEY     "restart_turn" /* "TOKEN LEFT_MS IS_UPGRADE"; a local turn has the token 0 */
 #define NOTE_SIZE    48
 
 struct restart_turn {
@@ -30,7 +30,8 @@ struct restart_turn {
 	int64_t length_ms;
 	bool is_held;
 	bool is_local;   /* no other node depends on this one, so the turn needs no lease */
-	bool is_upgrade; /* it ends when p2posd is back */
+	bool is_upgrade; /* it bars no work, and ends when p2posd is back */
+	bool is_fixed;   /* the caller has chosen its length, which p2posd's restart does not cut */
 };
 
 static json_t *encode_result(int64_t left_ms)
@@ -58,6 +59,16 @@ void restart_turn_end(struct control *c)
 	restart_turn_close(c);
 	if (has_lease)
 		(void)lease_drive_leave(leases_of(c->node), LEASE_RESTART, NULL);
+}
+
+void restart_turn_notify(struct control *c, const struct leases_decision *d)
+{
+	struct restart_turn *t = c->restart_turn;
+
+	if (!t || t->is_local || d->kind != LEASES_WANTED || strcmp(d->name, LEASE_RESTART) != 0)
+		return;
+	t->deadline = MONO_ZERO;
+	loop_timer_in_ms(c->loop, &t->timer, 0);
 }
 
 bool restart_turn_bars_work(const struct control *c)
@@ -133,8 +144,9 @@ void restart_turn_save(struct control *c)
 	if (!t || !t->is_held)
 		return;
 	(void)lease_drive_get(leases_of(c->node), LEASE_RESTART, &v);
-	(void)snprintf(text, sizeof(text), "%lld %lld", t->is_local ? 0 : (long long)v.token,
-		t->is_upgrade ? 0 : (long long)mono_since_ms(t->deadline, loop_now(c->loop)));
+	(void)snprintf(text, sizeof(text), "%lld %lld %d", t->is_local ? 0 : (long long)v.token,
+		t->is_upgrade && !t->is_fixed ? 0 : (long long)mono_since_ms(t->deadline, loop_now(c->loop)),
+		t->is_upgrade);
 	store_note(c, text);
 }
 
@@ -143,6 +155,7 @@ void restart_turn_resume(struct control *c, const struct store_start *start)
 	for (size_t i = 0; i < start->note_count; i++) {
 		char text[NOTE_SIZE];
 		const char *at = text;
+		struct restart_turn *t;
 		int64_t token, left_ms;
 
 		if (strcmp(start->notes[i].key, NOTE_KEY) != 0)
@@ -150,7 +163,10 @@ void restart_turn_resume(struct control *c, const struct store_start *start)
 		(void)text_copy(text, sizeof(text), start->notes[i].value);
 		token = number_next(&at);
 		left_ms = number_next(&at);
-		(void)begin_turn(c, token == 0, (uint64_t)token, left_ms < TURN_MS ? left_ms : TURN_MS);
+		t = begin_turn(c, token == 0, (uint64_t)token,
+			left_ms < LEASE_RESTART_HOLD_MS_MAX ? left_ms : LEASE_RESTART_HOLD_MS_MAX);
+		if (t)
+			t->is_upgrade = t->is_fixed = number_next(&at) == 1;
 		store_note(c, "");
 	}
 }
@@ -162,29 +178,33 @@ static struct answer *renew_turn(struct call *c, struct restart_turn *t)
 	if (mono_since_ms(now, t->began) > RENEWAL_MS)
 		return call_fail(c, RPC_ERR_TIMEOUT, "the turn of this node cannot be renewed any more");
 	t->is_upgrade &= call_flag(c, "upgrade");
-	t->deadline = mono_add_ms(now, TURN_MS);
-	return call_ok(c, encode_result(TURN_MS));
+	t->deadline = mono_max(t->deadline, mono_add_ms(now, TURN_MS));
+	return call_ok(c, encode_result(mono_since_ms(t->deadline, now)));
 }
 
 struct answer *do_NODE_RESERVE_RESTART(struct call *c)
 {
 	struct control *control = call_client(c)->control;
 	struct restart_turn *t = control->restart_turn;
-	struct answer *later;
+	uint64_t hold_ms;
+	struct answer *answer = call_uint(c, "hold_ms", 0, LEASE_RESTART_HOLD_MS_MAX, 0, &hold_ms);
 
+	if (answer)
+		return answer;
 	if (call_flag(c, "cancel")) {
 		restart_turn_end(control);
 		return call_ok(c, encode_result(0));
 	}
 	if (t && t->is_held && t->length_ms > 0 && t->is_local <= call_flag(c, "local"))
-		return renew_turn(c, t);
+		return hold_ms ? call_fail(c, RPC_ERR_BUSY, "this node has the turn already") : renew_turn(c, t);
 	if (t && !t->ticket) /* a local turn, or what is left of the previous daemon's */
 		restart_turn_end(control);
-	t = begin_turn(control, call_flag(c, "local"), 0, TURN_MS);
+	t = begin_turn(control, call_flag(c, "local"), 0, hold_ms ? (int64_t)hold_ms : TURN_MS);
 	if (!t)
 		return call_fail(c, RPC_ERR_BUSY, "this node cannot ask for the lease '" LEASE_RESTART "' now");
 	t->is_upgrade = call_flag(c, "upgrade");
-	later = call_later(c, &t->ticket);
+	t->is_fixed = hold_ms > 0;
+	answer = call_later(c, &t->ticket);
 	ticket_limit(t->ticket, 2 * WAIT_MS);
-	return later;
+	return answer;
 }

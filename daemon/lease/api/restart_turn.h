@@ -9,9 +9,12 @@
 
 #include "daemon/control/call.h"
 #include "daemon/store/store.h"
+#include "proto/lease/leases.h"
 
 /* Releases the lease, if this node has reserved it. */
 void restart_turn_end(struct control *c);
+/* Ends the turn if an operator releases its lease. */
+void restart_turn_notify(struct control *c, const struct leases_decision *d);
 /* Whether this server is about to shut down, which would cut off work that starts now. */
 bool restart_turn_bars_work(const struct control *c);
 /* p2posd is about to restart. */

@@ -273,20 +273,26 @@ class Leases(unittest.TestCase):
         a, b, _ = cluster = self.enterContext(Cluster(3)).form()
         wait_settled(cluster)
 
-        def restart_after(operation: str) -> int:
-            a.ctl("can", operation)
+        def wait_refusal(operation: str) -> None:
+            wait_until("b must wait", lambda: "holds the restart lease" in b.ctl("can", operation, "--hold=0", check=False).out)
+
+        def restart_after(operation: str, *options: str) -> int:
+            a.ctl("can", operation, *options)
             token = a.rpc("lease.get", lease="restart")["token"]
-            self.assertIn("holds the restart lease", b.ctl("can", operation, "--hold=0", check=False).out)
+            wait_refusal(operation)
             a.rpc("node.restarting")
             a.stop()
             a.start()
             return token
         restart_after("upgrade")
         wait_until("the turn has ended", lambda: b.ctl("can", "upgrade", "--hold=0", check=False).code == 0)
-        token = restart_after("restart")
-        wait_until("the turn goes on", lambda: read_leases(a).get("restart", {}).get("here") == "held")
-        self.assertEqual(a.rpc("lease.get", lease="restart")["token"], token)
-        self.assertIn("holds the restart lease", b.ctl("can", "restart", "--hold=0", check=False).out)
+        for command in ("restart",), ("upgrade", "--hold", "5m"):
+            token = restart_after(*command)
+            wait_until("the turn goes on", lambda: read_leases(a).get("restart", {}).get("here") == "held")
+            self.assertEqual(a.rpc("lease.get", lease="restart")["token"], token)
+            wait_refusal("restart")
+            a.ctl("lease", "release", "restart")
+            wait_until("it may ask again", lambda: a.ctl("can", "upgrade", "--hold=0", check=False).code == 0)
 
     @long_test
     def test_a_turn_ends_although_its_server_keeps_asking(self) -> None:
