@@ -506,6 +506,11 @@ const struct value_record *lease_drive_value_at(const struct lease_drive *d, siz
 	return leases_value_at(d->leases, i);
 }
 
+bool lease_drive_has_values(const struct lease_drive *d)
+{
+	return leases_has_values(d->leases);
+}
+
 int lease_drive_use_value(struct lease_drive *d, const struct leases_value_op *op, lease_value_done_fn *on_done, void *arg)
 {
 	struct leases_value_op numbered = *op;

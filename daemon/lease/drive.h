@@ -73,6 +73,7 @@ bool lease_drive_waiter_at(
 	const struct lease_drive *d, const char *name, size_t i, struct peer_id *ret);
 
 const struct value_record *lease_drive_value_at(const struct lease_drive *d, size_t i);
+bool lease_drive_has_values(const struct lease_drive *d);
 /* Brings this node's copies of some values with this prefix up to date, at most once a minute. */
 void lease_drive_refresh_values(struct lease_drive *d, const char *prefix);
 

@@ -85,7 +85,7 @@
 		.many = "have failing --on-change commands", .remedy = REMEDY_SERVICE, \
 		.rules = "P2posServiceHookBehind", \
 		.causes = "hook_pending no_standby") \
-	X(JOB_FAILED, "job_failed", WARNING, .noun = "job", .one = "has failed", .many = "have failed", \
+	X(JOB_FAILED, "job_failed", WARNING, .noun = "job", .one = "has not succeeded", .many = "have not succeeded", \
 		.remedy = "list the jobs: p2posctl once --list", .rules = "P2posJobFailed", .event = "job_failed") \
 	X(NETWORK_DOWN, "network_down", WARNING, .noun = "network", .one = "does not reach every server", \
 		.many = "do not reach every server", .remedy = REMEDY_EXPLAIN, .rules = "P2posNetworkDown", \

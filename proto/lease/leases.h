@@ -272,6 +272,8 @@ bool leases_after(const struct leases *l, const char *name, mono_t now, struct l
 
 /* The local voter's copy of the stored value number `i`, from 0, which may be outdated. NULL beyond the last. */
 const struct value_record *leases_value_at(const struct leases *l, size_t i);
+/* False until this node has copied the values that were stored before it joined, or before it lost its data. */
+bool leases_has_values(const struct leases *l);
 
 /* Does the cluster use leases? Also true while a restarted voter cannot tell. */
 bool leases_are_used(const struct leases *l, mono_t now);

@@ -10,6 +10,9 @@
 #include "proto/service/job/job_schedule.h"
 #include "proto/view/lease.h"
 
+#define COPY_WAIT_MS 15000
+#define POLL_MS      100
+
 /* Returns an object with `node` and, if this node knows it, `node_name`. */
 static json_t *identify_node(struct cli *c, const struct peer_id *node)
 {
@@ -130,6 +133,24 @@ static void print_jobs(struct cli *c, json_t *r)
 	out_warnings(c, r);
 }
 
+/* Only this node's copies show which jobs exist. */
+static int list_copies(struct cli *c, json_t **ret)
+{
+	const int64_t until = cli_clock_ms() + (c->timeout_ms ? c->timeout_ms : COPY_WAIT_MS);
+	int code;
+
+	while ((code = rpc_call(c, "lease.values", NULL, 0, ret)) == 0 &&
+		json_is_false(json_object_get(*ret, "copied"))) {
+		json_decref(*ret);
+		*ret = NULL;
+		if (cli_clock_ms() >= until)
+			return out_fail(c, CLI_TEMPFAIL, "find out why: p2posctl explain",
+				"this node has not copied the records of the jobs from the voters yet");
+		cli_pause_ms(POLL_MS);
+	}
+	return code;
+}
+
 static bool is_selected(const struct cli *c, const char *job)
 {
 	return job && (c->argc == 0 || strcmp(job, c->argv[0]) == 0);
@@ -138,7 +159,7 @@ static bool is_selected(const struct cli *c, const char *job)
 int once_list(struct cli *c)
 {
 	json_t *copies = NULL, *jobs = json_array(), *warnings = json_array(), *copy;
-	int code = rpc_call(c, "lease.values", NULL, 0, &copies);
+	int code = list_copies(c, &copies);
 	size_t i;
 
 	json_array_foreach(json_object_get(copies, "values"), i, copy)

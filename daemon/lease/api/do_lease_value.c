@@ -112,5 +112,6 @@ struct answer *do_LEASE_VALUES(struct call *c)
 		if (r->value.writer && strcmp(r->name, LEASE_VALUE_MEMBERSHIP) != 0)
 			json_array_append_new(
 				list, shape_value(r->name, r->value.writer, bytes_of(r->value.text, r->value.len)));
-	return call_ok(c, json_pack("{s:o}", "values", list));
+	return call_ok(
+		c, json_pack("{s:o, s:b}", "values", list, "copied", lease_drive_has_values(leases_of(call_node(c)))));
 }

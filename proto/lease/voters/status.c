@@ -111,6 +111,17 @@ static enum leases_phase find_phase(const struct leases *l)
 	return value_copy_is_missing(l) ? LEASES_PHASE_CHANGING : LEASES_PHASE_AGREED;
 }
 
+bool leases_has_values(const struct leases *l)
+{
+	if (mirror_is_needed(l))
+		return mirror_is_filled(l) || mirror_is_unagreed(l);
+	if (!voters_are_known(l))
+		return false;
+	if (!voters_are_agreed(l)) /* no value can be stored then */
+		return true;
+	return voter_set_has(&voters_get_config(l)->voters, &l->self) && !value_copy_is_missing(l);
+}
+
 void leases_status(const struct leases *l, struct leases_status *ret)
 {
 	const struct voters *v = l->voters;

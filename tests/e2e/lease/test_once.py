@@ -15,9 +15,24 @@ from typing import Any
 from lib.abilities import needs
 from lib.advice import Console, mark_followed, runs
 from lib.leases import LONG_TERM, wait_voter_set
+from lib.members import change_members, start_joining
 from lib.terminal import on_terminal
 from p2pos import (OLDER, P2POSCTL, PATIENCE, ROOT, Cluster, Line, Node, long_test, needs_older, parse_time, run, timed,
                    wait_until)
+
+
+class NewMembers(unittest.TestCase):
+    def test_a_server_that_has_just_joined_lists_the_earlier_jobs(self):
+        cluster = self.enterContext(Cluster(1)).form()
+        cluster[0].ctl("once", "report", "--within", "1h", "--", "true")
+        for role in ["--non-voting"], []:
+            node, = start_joining(cluster, cluster.join_string)
+            node.wait_ready()
+            early = node.ctl("--timeout", "1s", "once", "--list", check=False)
+            self.assertEqual((early.code, "has not copied" in early.err), (75, True), early.err)
+            change_members(cluster, cluster[0], "add", node.peer_id, *role)
+            [listed] = wait_until("it lists", lambda node=node: [a for a in [node.ctl("once", "--list", check=False)] if a.code == 0])
+            self.assertIn("report", listed.out)
 
 
 class Once(unittest.TestCase):
