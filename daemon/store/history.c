@@ -230,6 +230,7 @@ const char *store_presence_name(enum store_presence_kind kind)
 	case STORE_PROBLEM_ENDED: return "problem_ended";
 	case STORE_OPERATION: return "operation";
 	case STORE_OPERATION_FAILED: return "operation_failed";
+	case STORE_LEASE_FINISHED: return "lease_finished";
 	case STORE_HOLDER_FAILED: return "holder_failed";
 	}
 	return "unknown";

@@ -138,6 +138,7 @@ enum store_presence_kind {
 	STORE_OPERATION, /* `reason` of these two is "METHOD[ OBJECT]" */
 	STORE_OPERATION_FAILED,
 	STORE_HOLDER_FAILED, /* a check or a resource on this node; `reason` is "SERVICE ERROR" */
+	STORE_LEASE_FINISHED, /* the command of `lease run` has succeeded; `reason` has the name */
 };
 
 struct store_presence {

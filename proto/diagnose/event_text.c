@@ -55,6 +55,7 @@ static const struct {
 	{"lease_taken", "{self} acquired lease {lease}"},
 	{"lease_lost", "{self} lost lease {lease}"},
 	{"lease_extended", "{self} extended lease {lease} for a restart"},
+	{"lease_finished", "{self} finished the command under lease {lease}"},
 	{"lease_given", "{self} released lease {lease}"},
 	{"lease_refused", "{self} is waiting for lease {subject}: {peer} holds it"},
 	{"lease_refused", "{self} is waiting for lease {subject}: {reason}"},

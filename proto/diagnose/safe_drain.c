@@ -61,6 +61,13 @@ void safe_drain_note_announced(struct safe_drain *d)
 	d->is_announced = true;
 }
 
+void safe_drain_note_timeline(struct safe_drain *d, const struct drain_timeline *t)
+{
+	drain_note_takeovers(&d->handovers, t);
+	for (size_t i = 0; i < d->command_count; i++)
+		d->commands[i].is_finished |= drain_has_event(t, "lease_finished", d->commands[i].lease);
+}
+
 /* Each of the functions pass_*() returns true, or enters the step at which the drain has to wait. */
 
 static bool pass_check(struct safe_drain *d, const struct consequences *list)
@@ -221,6 +228,8 @@ static bool pass_commands(struct safe_drain *d, int64_t now_ms)
 	for (size_t i = 0; i < d->command_count && !d->is_forced; i++) {
 		const struct safe_drain_command *c = &d->commands[i];
 
+		if (c->is_finished)
+			continue;
 		if (c->is_vacant && now_ms - c->since_ms >= SAFE_DRAIN_FAILURE_MS)
 			enter_step(d, SAFE_DRAIN_FAILED,
 				"the command under lease '%s' was stopped here, and no other node keeps it running",

@@ -10,7 +10,7 @@
  *   1. It calls safe_drain_advance() with fresh facts.
  *   2. It requests or releases the restart lease, as `wants_restart_lease` says.
  *   3. At SAFE_DRAIN_ANNOUNCE, it drains the node, and calls safe_drain_note_announced() once the members know.
- *   4. While `handovers` has entries, it passes the timelines of the other members to drain_note_takeovers(). */
+ *   4. At SAFE_DRAIN_LEASES, it passes the timelines of the other members to safe_drain_note_timeline(). */
 #ifndef P2POS_DIAGNOSE_SAFE_DRAIN_H
 #define P2POS_DIAGNOSE_SAFE_DRAIN_H
 
@@ -55,6 +55,7 @@ struct safe_drain_service {
 /* A lease of `lease run`, whose command must run on another node before the drain is done. */
 struct safe_drain_command {
 	char lease[LEASE_NAME_SIZE];
+	bool is_finished; /* a successor has run it to a successful end */
 	bool is_vacant;   /* no node holds the lease or waits for it */
 	uint64_t token;   /* of another node that holds it, or 0 */
 	int64_t since_ms; /* since when both have been unchanged */
@@ -88,5 +89,6 @@ bool safe_drain_moves_command(const struct node_facts *f, const struct lease_fac
 /* Must not be called after a final step, or while the announcement is in progress. */
 void safe_drain_advance(struct safe_drain *d, const struct node_facts *facts, int64_t now_ms);
 void safe_drain_note_announced(struct safe_drain *d);
+void safe_drain_note_timeline(struct safe_drain *d, const struct drain_timeline *t);
 
 #endif

@@ -66,23 +66,22 @@ bool drain_is_recent_event(wall_t at, const struct drain_clock *clock, wall_t be
 	return wall_cmp(at, wall_add_ns(began, offset_ms * NS_PER_MS)) >= 0;
 }
 
-static bool is_takeover(const struct history_event *e)
+bool drain_has_event(const struct drain_timeline *t, const char *what, const char *lease)
 {
-	return e->what && e->reason && strcmp(e->what, "lease_taken") == 0;
-}
-
-void drain_note_takeovers(struct drain_handovers *h, const json_t *events, const struct drain_clock *clock,
-	wall_t began)
-{
-	for (size_t i = 0; i < json_array_size(events); i++) {
+	for (size_t i = 0; i < json_array_size(t->events); i++) {
 		struct history_event e;
 
-		if (history_event_read(json_array_get(events, i), &e) != 0 || !is_takeover(&e))
+		if (history_event_read(json_array_get(t->events, i), &e) != 0 || !e.what || !e.reason)
 			continue;
-		if (!drain_is_recent_event(e.at, clock, began))
-			continue;
-		for (size_t k = 0; k < h->count; k++)
-			if (strcmp(h->entries[k].lease, e.reason) == 0)
-				h->entries[k].is_taken = true;
+		if (strcmp(e.what, what) == 0 && strcmp(e.reason, lease) == 0 &&
+			drain_is_recent_event(e.at, &t->clock, t->began))
+			return true;
 	}
+	return false;
+}
+
+void drain_note_takeovers(struct drain_handovers *h, const struct drain_timeline *t)
+{
+	for (size_t i = 0; i < h->count; i++)
+		h->entries[i].is_taken |= drain_has_event(t, "lease_taken", h->entries[i].lease);
 }

@@ -57,9 +57,17 @@ struct drain_clock {
 /* Returns whether a member's event, stamped `at` by that member's clock, may have happened after the drain began. */
 bool drain_is_recent_event(wall_t at, const struct drain_clock *clock, wall_t began);
 
-/* Marks the entries whose lease another member has acquired since the drain began. `events` is that member's timeline,
- * and may be NULL. */
-void drain_note_takeovers(struct drain_handovers *h, const json_t *events, const struct drain_clock *clock,
-	wall_t began);
+/* The recent events of another member. */
+struct drain_timeline {
+	const json_t *events; /* may be NULL */
+	struct drain_clock clock;
+	wall_t began; /* the drain */
+};
+
+/* Has that member recorded such an event of the lease since the drain began? */
+bool drain_has_event(const struct drain_timeline *t, const char *what, const char *lease);
+
+/* Marks the entries whose lease that member has acquired since the drain began. */
+void drain_note_takeovers(struct drain_handovers *h, const struct drain_timeline *t);
 
 #endif

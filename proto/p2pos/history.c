@@ -200,7 +200,7 @@ bool history_is_routine(const char *what, const char *reason)
 	if (strcmp(what, "lease_moved") == 0)
 		return reason && strstr(reason, " cause=released");
 	return strcmp(what, "lease_taken") == 0 || strcmp(what, "lease_given") == 0 ||
-	       strcmp(what, "lease_refused") == 0;
+	       strcmp(what, "lease_refused") == 0 || strcmp(what, "lease_finished") == 0;
 }
 
 json_t *history_event_json(const struct history_event *e, bool exact)

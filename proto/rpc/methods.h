@@ -91,6 +91,7 @@
 	X(NODE_RESERVE_RESTART, "node.reserve_restart", ADMIN, "Keep the other nodes from restarting until this one has stopped", \
 		(P(upgrade, BOOL, MAY, "also end it when p2posd has restarted") \
 		 P(local, BOOL, MAY, "take no lease, and only keep new jobs and commands off this node") \
+		 P(hold_ms, UINT, MAY, "the length of the turn, at most 5 minutes; `upgrade` then does not end it") \
 		 P(cancel, BOOL, MAY, "end the reservation")), (E(BUSY) E(TIMEOUT)))  \
 	X(NODE_CONFIRM, "node.confirm", ADMIN, "Confirm that a restored node is still the only voter", \
 		(), (E(UNSUPPORTED)))                                                               \
@@ -235,6 +236,7 @@
 	X(LEASE_LEAVE, "lease.leave", ADMIN, "Release a lease of this connection, or stop waiting for it", \
 		(P(lease, TEXT, MUST, "the lease name")                                            \
 		 P(peer, PEER, MAY, "the next holder; default: the node that has waited longest")  \
+		 P(finished, BOOL, MAY, "the work has succeeded, so a drain needs no further successor") \
 		 P(stuck, BOOL, MAY, "the work could not be killed: keep the lease and raise an alert")), (E(NOT_FOUND))) \
 	X(LEASE_MOVE, "lease.move", ADMIN, "Ask the holder, on any node, to release a lease",      \
 		(P(lease, TEXT, MUST, "the lease name")                                            \

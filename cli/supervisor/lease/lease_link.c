@@ -44,7 +44,7 @@ struct lease_link {
 	bool is_granted; /* the last reply showed the lease as held */
 	bool is_wanted;  /* the lease is to be handed over ... */
 	char *successor; /* ... to this peer; NULL: to the first in the queue */
-	bool is_stuck, needs_alert;
+	bool is_stuck, needs_alert, has_finished;
 	bool confirms; /* the next lease.get confirms the deadlines of the last reply */
 	json_t *held_reply;     /* the last reply in which this client held the lease; may be NULL */
 	struct view_lease held; /* points into it */
@@ -158,7 +158,8 @@ static int send_renewal(struct lease_link *l)
 
 static json_t *make_leave_params(const struct lease_link *l)
 {
-	return json_pack("{s:s, s:s*}", "lease", l->o.lease, "peer", l->successor);
+	return json_pack("{s:s, s:s*, s:o*}", "lease", l->o.lease, "peer", l->successor, "finished",
+		l->has_finished ? json_true() : NULL);
 }
 
 static void disconnect(struct lease_link *l)
@@ -615,6 +616,11 @@ int lease_link_open(const struct lease_link_opts *o, struct lease_link **ret)
 	l->pending = LEASE_LINK_CONNECTED;
 	*ret = l;
 	return 0;
+}
+
+void lease_link_note_finish(struct lease_link *l)
+{
+	l->has_finished = true;
 }
 
 void lease_link_close(struct lease_link *l, bool may_release)

@@ -51,6 +51,8 @@ struct lease_link;
 
 /* Connects, which honours --wait. Returns 0, or the exit code of an error that has been printed. */
 int lease_link_open(const struct lease_link_opts *o, struct lease_link **ret);
+/* The work has succeeded and needs no successor, which the release then says. */
+void lease_link_note_finish(struct lease_link *l);
 /* With `may_release`, gives the lease back first, which may block for a few seconds. Otherwise it expires. */
 void lease_link_close(struct lease_link *l, bool may_release);
 

@@ -405,6 +405,9 @@ static int supervise(struct run *r, struct process_opts *o)
 	}
 	if ((obstacle || escape) && r->o->on_refused)
 		r->o->on_refused(r->o->arg, code);
+	if (code == 0 && r->has_started && !r->supervisor.result.was_stopped &&
+		!r->o->on_ended) /* a job records its result */
+		lease_link_note_finish(r->link);
 	/* A killed command could not undo its effects, such as an address with a lifetime or a started unit. Letting the
 	 * lease expire gives them time to end. */
 	lease_link_close(r->link, !r->supervisor.result.was_killed);

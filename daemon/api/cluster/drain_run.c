@@ -46,7 +46,7 @@ struct drain_run {
 	size_t caller_count;
 	mono_t background_until; /* MONO_ZERO without a call in the background */
 	bool has_drained;        /* this run has set the flag, so a failure clears it */
-	bool owns_restart_lease; /* as opposed to a client of this node, such as `can restart --hold` */
+	bool owns_restart_lease; /* as opposed to a client of this node, such as the handler of `node reboot` */
 	size_t members, told;
 	wall_t began; /* the announcement */
 	bool is_fetching;
@@ -289,12 +289,12 @@ static void announce(struct drain_run *r)
 	r->has_drained = !was_drained && !wall_is_zero(n->drained_at(n->arg));
 }
 
-static void note_takeovers(struct drain_run *r, const struct history_report *report)
+static void note_timeline(struct drain_run *r, const struct history_report *report)
 {
 	const struct drain_clock clock = {.ahead_ms = (double)report->ahead_ns / NS_PER_MS,
 		.error_ms = (double)report->within_ns / NS_PER_MS};
 
-	drain_note_takeovers(&r->rules.handovers, report->events, &clock, r->began);
+	safe_drain_note_timeline(&r->rules, &(struct drain_timeline){report->events, clock, r->began});
 }
 
 static void on_timelines(void *arg, int err, const struct history_report *reports, size_t count)
@@ -306,10 +306,10 @@ static void on_timelines(void *arg, int err, const struct history_report *report
 	r->is_fetching = false;
 	r->fetch_at = mono_add_ms(loop_now(r->control->loop), SAFE_DRAIN_TIMELINES_MS);
 	for (size_t i = 1; !err && i < count; i++) /* the first report is this node's */
-		note_takeovers(r, &reports[i]);
+		note_timeline(r, &reports[i]);
 }
 
-/* Only the successor knows that it has won a quorum, and its timeline records that. */
+/* Only the successor knows that it has won a quorum or finished, and its timeline records that. */
 static void fetch_timelines(struct drain_run *r, mono_t now)
 {
 	const struct history_request q = {
@@ -340,7 +340,7 @@ static void advance(struct drain_run *r, mono_t now)
 	case SAFE_DRAIN_FAILED: r->outcome = RUN_NO_SUCCESSOR; break;
 	case SAFE_DRAIN_ANNOUNCE: announce(r); break;
 	case SAFE_DRAIN_LEASES:
-		if (r->rules.handovers.count > 0)
+		if (r->rules.handovers.count + r->rules.command_count > 0)
 			fetch_timelines(r, now);
 		break;
 	case SAFE_DRAIN_CHECK:

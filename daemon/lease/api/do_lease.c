@@ -54,6 +54,7 @@ static const char *action_name(enum leases_decision_kind kind)
 void control_send_lease_event(struct control *c, const struct leases_decision *d)
 {
 	lease_clients_notify(c, d->name);
+	restart_turn_notify(c, d);
 	if (events_wanted(c, EVENT_LEASE))
 		events_send(c, EVENT_LEASE,
 			json_pack("{s:s, s:s, s:o, s:o, s:o}", "lease", d->name, "action",
@@ -392,6 +393,20 @@ static struct answer *read_next_param(struct call *c, struct peer_id *ret)
 	return call_text(c, "peer") ? call_peer(c, "peer", ret) : NULL;
 }
 
+/* A node that drains cannot otherwise tell this from a successor that has failed. */
+static void record_finish(const struct control_node *n, const char *name)
+{
+	struct leases_view v;
+
+	if (!lease_drive_get(leases_of(n), name, &v) || v.state == LEASES_NOT_WANTED || v.state == LEASES_WAITING)
+		return;
+	store_put_presence(n->store, &(struct store_presence){.at = loop_wall(n->loop),
+					     .kind = STORE_LEASE_FINISHED,
+					     .peer = *swarm_self(n->swarm),
+					     .rtt_ms = -1,
+					     .reason = name});
+}
+
 struct answer *do_LEASE_LEAVE(struct call *c)
 {
 	struct peer_id next;
@@ -403,6 +418,8 @@ struct answer *do_LEASE_LEAVE(struct call *c)
 		refused = read_next_param(c, &next);
 	if (refused)
 		return refused;
+	if (call_flag(c, "finished"))
+		record_finish(call_node(c), name);
 	if (call_flag(c, "stuck"))
 		lease_clients_report_stuck(call_client(c), name);
 	else

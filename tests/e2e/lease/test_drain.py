@@ -54,6 +54,15 @@ class Drain(unittest.TestCase):
         self.assertEqual((answer.code, "no other node keeps it running" in answer.err), (75, True), answer.err)
         self.assertIn("was not drained", node.ctl("node", "undrain").out)
 
+    def test_a_drain_succeeds_if_the_successor_finishes_the_work(self) -> None:
+        node, other = self.cluster[0], self.cluster[1]
+        self.addCleanup(node.ctl, "node", "undrain")
+        self.run_lease(node, "import", *LONG_TERM).wait_held()
+        self.addCleanup(LeaseRunner(other, "import", *LONG_TERM, command="exit 0").end)
+        wait_shown(node, "import", node, other)
+        node.ctl("node", "drain")
+        self.assertIn("finished the command under lease import", other.ctl("timeline").out)
+
     def test_a_command_without_a_successor_is_stopped_only_with_force_and_then_fails(self) -> None:
         node, begun = self.cluster[0], self.cluster.dir / "begun"
         run = subprocess.Popen([P2POSCTL, "--socket", node.socket, "lease", "run", "migrate", *LONG_TERM, "--", "sh", "-c",

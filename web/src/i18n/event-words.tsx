@@ -34,6 +34,7 @@ export function translateEvent(w: Words, e: ClusterEvent): ComponentChildren {
 		case 'job_run': return <>任务 {subject} 在 {on} 上{typeof e.exit_code !== 'number' ? '启动，但没有记录结果' : e.exit_code ? `失败，退出码 ${e.exit_code}` : '成功完成'}</>;
 		case 'lease_taken': return <>{by} 获得了租约 <b>{code}</b></>;
 		case 'lease_lost': return <>{by} 失去了租约 <b>{code}</b></>;
+		case 'lease_finished': return <>{by} 完成了租约 <b>{code}</b> 下的命令</>;
 		case 'lease_given': return <>{by} 释放了租约 <b>{code}</b></>;
 		case 'service_started':
 		case 'service_moved':

@@ -2389,6 +2389,8 @@ export interface Results {
 	'lease.value': StoredValue;
 	'lease.values': {
 		values: StoredValue[];
+		/** false until a new or restored node has copied the values of the others */
+		copied: boolean;
 	};
 	'lease.store': {
 		lease: string;
