@@ -343,7 +343,7 @@ static int restore_files(struct restore *r)
 	for (size_t i = 0; i < r->count; i++)
 		is_changed |= r->targets[i].is_created;
 	if (!backup_is_generated(&r->backup)) /* only the running voters can tell whether this applies */
-		out_note(r->c, "note: if no other voter has kept its data, the next run of a job can need --rerun, "
+		out_note(r->c, "note: if most voters are restored, the next run of a job can need --rerun, "
 			       "and every change since the backup is undone: stopped services start, and revoked "
 			       "admins can sign.");
 	failed = enable_units(r);

@@ -218,7 +218,7 @@ static bool is_copy_complete(const struct leases *l, mono_t now)
 	return true;
 }
 
-/* Without an intact source, every write since the backups is lost. A voter that finishes later copies this record. */
+/* A write since the backups is lost if none of its voters is intact. A voter that finishes later copies this record. */
 static void record_restore(struct leases *l, wall_t wall)
 {
 	const uint64_t ms = max_u64(wall_to_unsigned_ms(wall), 1);
@@ -227,7 +227,7 @@ static void record_restore(struct leases *l, wall_t wall)
 
 	if (!l->values->is_from_backup || !l->values->has_amnesia)
 		return;
-	if (count_other_voters(l, is_intact).votes > 0)
+	if (count_other_voters(l, is_intact).overlaps_all)
 		return;
 	(void)values_merge(l, &record); /* LEASES_COPIES_MAX leaves room */
 }

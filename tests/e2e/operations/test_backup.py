@@ -126,24 +126,33 @@ class Voter(unittest.TestCase):
             wait_until("the group is loaded", lambda: "ops" in new.ctl("group", "list").out)
             new.ctl("msg", "send", other.peer_id, "the new database takes messages")
 
-    def test_a_job_is_not_repeated_after_every_voter_was_restored(self) -> None:
+    def check_job_after_restore(self, intact_count: int) -> None:
+        """Two voters are restored. The others have been offline during the job."""
         job = ("once", "invoices", "--key", "2027-02", "--", "echo", "sent")
-        with Cluster(2) as c:
-            nodes = list(c.form())
+        with Cluster(2 + intact_count) as c:
+            nodes, intact = c.form().nodes[:2], c.nodes[2:]
             c.wait_voters()
             for node in nodes:
                 node.ctl("node", "backup", c.dir / f"{node.name}.backup")
+            for node in intact:
+                node.stop()
             self.assertEqual(nodes[0].ctl(*job).out, "sent\n")
             restored = [c.add(port=node.port) for node in nodes]
             for old, new in zip(nodes, restored, strict=True):
                 old.stop()
                 ctl("node", "restore", c.dir / f"{old.name}.backup", "--data-dir", new.dir)
-            for node in restored:
+            for node in restored + intact:
                 node.start()
-            for node in restored:
+            for node in restored + intact:
                 answer = node.ctl(*job, check=False)
                 self.assertEqual((answer.code, answer.out, "voters were restored" in answer.err), (1, "", True), answer.err)
             self.assertEqual(restored[0].ctl(*job[:2], "--rerun", *job[2:]).out, "sent\n")
+
+    def test_a_job_is_not_repeated_after_every_voter_was_restored(self) -> None:
+        self.check_job_after_restore(0)
+
+    def test_a_job_is_not_repeated_after_the_voters_that_knew_it_were_restored(self) -> None:
+        self.check_job_after_restore(1)
 
 
 @needs("mounts", "users")
