@@ -199,6 +199,32 @@ static void predict_services(struct consequences *list, const struct operation_c
 	free(after.servers);
 }
 
+static void predict_turn(struct consequences *list, const struct operation_change *ch, const struct node_facts *f)
+{
+	const size_t turn = node_facts_find_turn(f);
+	enum presence *now, *next;
+	struct node_facts after;
+	const char *name;
+
+	if (turn == NO_SERVER || !member_list_has(&ch->members.list, &f->servers[turn].peer))
+		return;
+	name = node_facts_find_lease(f, LEASE_RESTART)->holder_name;
+	after = apply_change(&ch->members, f);
+	now = forecast_new_presence(f);
+	next = forecast_new_presence(&after);
+	now[turn] = next[turn] = PRESENCE_STOPS;
+	if (forecast_quorum(f, now).answer != FORECAST_NO && forecast_quorum(&after, next).answer == FORECAST_NO)
+		consequences_add(list, CONSEQUENCE_LOSES_QUORUM, rate_outage(ch), NULL,
+			"the quorum would depend on %s, which " CONSEQUENCES_TURN_TEXT, name);
+	for (const struct service_facts *s = f->services; s < f->services + f->service_count; s++)
+		if (!s->is_stopped && forecast_service(&after, next, s).answer < forecast_service(f, now, s).answer)
+			consequences_add(list, CONSEQUENCE_NO_STANDBY, rate_outage(ch), s->name,
+				"service '%s' would depend on %s, which " CONSEQUENCES_TURN_TEXT, s->name, name);
+	free(now);
+	free(next);
+	free(after.servers);
+}
+
 static void predict_lockouts(struct consequences *list, const struct change_effect *e)
 {
 	char id[PEER_ID_TEXT_SIZE];
@@ -299,6 +325,8 @@ void consequences_predict_change(struct consequences *list, const struct operati
 		predict_unusable_voters(list, ch, f);
 	if (e->quorum.is_kept)
 		predict_drained_voters(list, ch, f);
+	if (e->quorum.is_kept)
+		predict_turn(list, ch, f);
 	if (e->quorum.cut_off)
 		consequences_add(list, CONSEQUENCE_REMOVES_ONLY_RELAY, SEVERITY_WARNING, NULL,
 			"%zu member%s would be cut off from the others, with no relay between them", e->quorum.cut_off,

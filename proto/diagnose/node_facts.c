@@ -147,6 +147,16 @@ bool server_facts_lacks_connection(const struct server_facts *server)
 	return false;
 }
 
+size_t node_facts_find_turn(const struct node_facts *f)
+{
+	const struct lease_facts *turn = node_facts_find_lease(f, LEASE_RESTART);
+
+	for (size_t i = 0; turn && turn->holder_token && i < f->server_count; i++)
+		if (f->servers[i].is_online && peer_id_eq(&f->servers[i].peer, &turn->holder))
+			return i;
+	return NO_SERVER;
+}
+
 bool server_facts_is_dependable(const struct server_facts *server)
 {
 	return server->is_online && !server->is_restarting && !server->is_drained;

@@ -388,7 +388,7 @@ class Upgrade(unittest.TestCase):
             self.assertEqual((answer.code, warning in answer.out), (75, True), answer.err)
         self.assertEqual(apply("--json").json["warnings"][-1]["type"], "description_pending")
         self.assertEqual(path.read_text(), new.ctl("cluster", "export").out)
-        before = new.json("member", "list")["hash"]
+        before = new.ask("member.export")["hash"]
         change_members(c, new, "tag", "old1", "role=web")
         self.assertEqual(change_members(c, new, "rollback", before, check=False).code, 75)
         path.write_text(new.ctl("cluster", "export").out)
@@ -399,7 +399,7 @@ class Upgrade(unittest.TestCase):
         self.assertNotIn("description_ignored", list_problems(new))
 
     def test_a_withdrawn_service_is_pending_while_an_older_worker_keeps_it(self) -> None:
-        c = self.enterContext(Cluster(2)).form()
+        c = self.cluster = self.enterContext(Cluster(2)).form()
         new, old = c
         change_members(c, new, "role", "non-voting", old.peer_id)
         db = Service(self, "db")
