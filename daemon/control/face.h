@@ -108,6 +108,7 @@ struct validation_scope {
 	bool this_node;
 	bool held_services;  /* the standbys of the services that this node holds */
 	const char *service; /* the standbys of this one; may be NULL */
+	bool holder;         /* its holder instead */
 };
 
 /* What the core and the leases may know of the services. */

@@ -247,21 +247,43 @@ static void predict_target(struct consequences *list, const struct operation *op
 	}
 }
 
-/* That server has been told that it may stop, and does not ask again. */
-static void predict_turn(struct consequences *list, const struct operation *op, const struct node_facts *f)
+static bool may_get_service(const struct operation *op, const struct node_facts *f, const struct candidate_facts *c)
+{
+	if (c->state != REPORT_STANDBY || c->server == NO_SERVER)
+		return false;
+	return op->target.role == TARGET_ANY || peer_id_eq(&op->target.peer, &f->servers[c->server].peer);
+}
+
+static void predict_successors(struct consequences *list, const struct operation *op, const struct node_facts *f)
 {
 	const struct service_facts *s = node_facts_find_service(f, op->name);
-	const struct lease_facts *turn = node_facts_find_lease(f, LEASE_RESTART);
+	const size_t turn = node_facts_find_turn(f);
+	const char *start_error = NULL;
+	bool can_start = false;
 
-	if (!turn || !turn->holder_token)
-		return;
-	if (op->target.role != TARGET_ANY && !peer_id_eq(&op->target.peer, &turn->holder))
-		return;
+	for (const struct candidate_facts *c = s->candidates; c < s->candidates + s->candidate_count; c++) {
+		if (!may_get_service(op, f, c))
+			continue;
+		if (c->server == turn)
+			add_obstacle(list, op, CONSEQUENCE_TARGET_NOT_READY,
+				node_facts_find_lease(f, LEASE_RESTART)->holder_name, CONSEQUENCES_TURN_TEXT, "");
+		start_error = c->start_error;
+		can_start |= !start_error;
+	}
+	if (start_error && !can_start)
+		add_obstacle(list, op, CONSEQUENCE_TARGET_NOT_READY,
+			op->target.role == TARGET_ANY ? "its standby" : op->target.name, "could not start it",
+			start_error);
+}
+
+const char *consequences_find_stopping_candidate(const struct node_facts *f, const struct service_facts *s)
+{
+	const size_t turn = node_facts_find_turn(f);
+
 	for (const struct candidate_facts *c = s->candidates; c < s->candidates + s->candidate_count; c++)
-		if (c->state == REPORT_STANDBY && c->server != NO_SERVER &&
-			peer_id_eq(&f->servers[c->server].peer, &turn->holder))
-			add_obstacle(list, op, CONSEQUENCE_TARGET_NOT_READY, turn->holder_name,
-				"holds the restart lease, and may stop at any moment", "");
+		if (turn != NO_SERVER && c->server == turn && c->state != REPORT_STOPPED && s->live_count == 1)
+			return node_facts_find_lease(f, LEASE_RESTART)->holder_name;
+	return NULL;
 }
 
 static void predict_move(struct consequences *list, const struct operation *op, const struct node_facts *f)
@@ -283,7 +305,7 @@ static void predict_move(struct consequences *list, const struct operation *op, 
 		add_obstacle(list, op, CONSEQUENCE_NO_HOLDER, "", "it has no holder", s->problem ? s->problem : "");
 	else
 		predict_target(list, op, s);
-	predict_turn(list, op, f);
+	predict_successors(list, op, f);
 	consequences_predict_emptied_tables(list, s);
 	if (list->count == 0)
 		consequences_add(list, CONSEQUENCE_SERVICE_MOVES, SEVERITY_INFO, s->name, "service '%s' moves to %s",

@@ -185,6 +185,11 @@ void consequences_add(struct consequences *list, enum consequence_type type, enu
 /* For an answer other than FORECAST_YES. An unknown one is at most a warning. */
 void consequences_add_outage(struct consequences *list, enum consequence_severity severity,
 	const struct service_facts *s, const struct service_forecast *outcome);
+#define CONSEQUENCES_TURN_TEXT "holds the restart lease, and may stop at any moment"
+
+/* Returns the name of the only server that could run the service if it holds the restart lease, or NULL. */
+const char *consequences_find_stopping_candidate(const struct node_facts *f, const struct service_facts *s);
+
 /* For a move to the best standby. */
 void consequences_predict_loss(
 	struct consequences *list, enum consequence_severity severity, const struct service_facts *s);

@@ -50,6 +50,7 @@ struct candidate_facts {
 	enum report_state reported; /* by the candidate itself */
 	bool has_rank, is_hook_behind;
 	bool is_last_choice;                /* it has evidence against it, so nothing may rely on it */
+	const char *start_error;            /* borrowed: its validation shows that a start would fail; may be NULL */
 	char loss[RESOURCE_LIST_LOSS_SIZE]; /* the resources of the running service that a standby lacks */
 	bool has_copy;                      /* of a PostgreSQL database */
 	struct pg_status copy;
@@ -140,6 +141,8 @@ const struct lease_facts *node_facts_find_lease(const struct node_facts *f, cons
 
 /* Returns NO_SERVER if this node is not a member. */
 size_t node_facts_find_self(const struct node_facts *f);
+/* The holder of the restart lease has been told that it may stop, and does not ask again. May return NO_SERVER. */
+size_t node_facts_find_turn(const struct node_facts *f);
 /* At least 1. */
 size_t node_facts_quorum(const struct node_facts *f, enum electorate e);
 

@@ -221,6 +221,7 @@ static void collect_service(const struct node_sources *from, const struct regist
 			.has_rank = c.report->has_rank,
 			.is_hook_behind = report_read_hook(c.report->details, c.state) != REPORT_HOOK_CURRENT,
 			.is_last_choice = c.is_last_choice,
+			.start_error = c.report->evidence.cannot_start ? c.report->evidence.restart_error : NULL,
 			.state = c.state,
 			.reported = c.report->state};
 

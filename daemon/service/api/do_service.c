@@ -40,8 +40,8 @@ static struct answer *refuse_limit(struct call *c, int limit, const char *what)
 
 static struct answer *answer_change(struct call *c, const char *name, bool changed)
 {
-	return call_ok(c, json_pack("{s:b, s:o}", "changed", changed, "service",
-		service_status_get(call_node(c), name)));
+	return call_ok(
+		c, json_pack("{s:b, s:o}", "changed", changed, "service", service_status_get(call_node(c), name)));
 }
 
 struct answer *do_SERVICE_LIST(struct call *c)
@@ -269,8 +269,7 @@ struct answer *do_SERVICE_FORGET(struct call *c)
 	err = service_drive_forget(services_of(n)->drive, name, call_text(c, "peer") ? &peer : NULL);
 	if (err == P2P_ERR_BUSY)
 		return call_fail_with(c, RPC_ERR_BUSY, NULL, LIST_HINT,
-			"the supervisor of service '%s' still runs on %s", name,
-			peer_names_label(n, &peer, id));
+			"the supervisor of service '%s' still runs on %s", name, peer_names_label(n, &peer, id));
 	return call_ok(c, json_pack("{s:b}", "changed", err == 0));
 }
 
@@ -322,6 +321,19 @@ struct answer *do_SERVICE_MOVE(struct call *c)
 	return call_after_validation(c, &(struct validation_scope){.service = call_text(c, "service")}, move_service);
 }
 
+static struct answer *refuse_short_start(struct call *c, const char *name)
+{
+	struct node_facts facts = facts_collect(call_node(c));
+	const char *server = consequences_find_stopping_candidate(&facts, node_facts_find_service(&facts, name));
+	struct answer *refused = NULL;
+
+	if (server)
+		refused = call_fail_with(c, RPC_ERR_BUSY, NULL, "list the leases: p2posctl lease list",
+			"cannot start service '%s' now: %s " CONSEQUENCES_TURN_TEXT, name, server);
+	node_facts_deinit(&facts);
+	return refused;
+}
+
 /* `warnings` is borrowed, and may be NULL. */
 static struct answer *give_order(struct call *c, enum order_kind kind, json_t *warnings)
 {
@@ -338,6 +350,9 @@ static struct answer *give_order(struct call *c, enum order_kind kind, json_t *w
 		return refused;
 	if (!registry_get(r, name, loop_now(n->loop), &v))
 		return refuse_unknown(c, name);
+	refused = kind != ORDER_STOP && v.is_stopped ? refuse_short_start(c, name) : NULL;
+	if (refused)
+		return refused;
 	if (kind == ORDER_RESTART && is_foreign_pause(c, v.pause, &users.list))
 		return operation_refuse_end(c, AUTHOR_LEAVE_FOREIGN, &users.list, name, "paused");
 	users = change_users(c, v.stop, kind == ORDER_STOP, kind == ORDER_RESTART);
@@ -388,9 +403,16 @@ struct answer *do_SERVICE_START(struct call *c)
 	return give_order(c, ORDER_START, NULL);
 }
 
-struct answer *do_SERVICE_RESTART(struct call *c)
+static struct answer *restart_service(struct call *c)
 {
 	return give_order(c, ORDER_RESTART, NULL);
+}
+
+struct answer *do_SERVICE_RESTART(struct call *c)
+{
+	const struct validation_scope scope = {.service = call_text(c, "service"), .holder = true};
+
+	return call_after_validation(c, &scope, restart_service);
 }
 
 /* The event carries no settings. The supervisor trusts only its own file. */

@@ -113,7 +113,7 @@ static bool has_asked(const struct check *check, const struct peer_id *peer)
 	return false;
 }
 
-static void ask_standby(struct check *check, const struct peer_id *peer)
+static void ask_candidate(struct check *check, const struct peer_id *peer)
 {
 	struct service_feature *f = check->feature;
 	struct ask_opts o = {.conn = service_drive_find_connection(f->drive, peer, PROTOCOL_VALIDATE),
@@ -135,15 +135,15 @@ static void ask_standby(struct check *check, const struct peer_id *peer)
 	check->open_count++;
 }
 
-/* Returns whether this node is one of the standbys. */
-static bool ask_standbys(struct check *check, const struct validation_scope *scope)
+/* Returns whether this node is one of them. */
+static bool ask_candidates(struct check *check, const struct validation_scope *scope)
 {
 	const struct control_node *n = check->feature->node;
 	const struct registry *r = service_drive_read(check->feature->drive);
 	const mono_t now = loop_now(n->loop);
 	struct registry_candidate c;
 	struct registry_view v;
-	bool is_standby = false;
+	bool includes_self = false;
 
 	for (const char *name = ""; (name = registry_after(r, name)) != NULL;) {
 		const bool is_held = registry_get(r, name, now, &v) && peer_id_eq(&v.holder, swarm_self(n->swarm));
@@ -151,15 +151,15 @@ static bool ask_standbys(struct check *check, const struct validation_scope *sco
 		if (!(scope->held_services && is_held) && !(scope->service && strcmp(name, scope->service) == 0))
 			continue;
 		for (size_t i = 0; registry_candidate_at(r, name, i, now, &c); i++) {
-			if (c.state != REPORT_STANDBY)
+			if (c.state != (scope->holder ? REPORT_RUNNING : REPORT_STANDBY))
 				continue;
 			if (c.is_self)
-				is_standby = true;
+				includes_self = true;
 			else
-				ask_standby(check, &c.peer);
+				ask_candidate(check, &c.peer);
 		}
 	}
-	return is_standby;
+	return includes_self;
 }
 
 bool standby_check_start(struct control *c, const struct validation_scope *scope, void (*on_done)(void *arg), void *arg)
@@ -171,7 +171,7 @@ bool standby_check_start(struct control *c, const struct validation_scope *scope
 		return false;
 	check = xcalloc(1, sizeof(*check));
 	*check = (struct check){.feature = f, .on_done = on_done, .arg = arg};
-	if (ask_standbys(check, scope) || scope->this_node)
+	if (ask_candidates(check, scope) || scope->this_node)
 		check->open_count += service_clients_validate(c, end_part, check);
 	if (check->open_count == 0) {
 		free(check);

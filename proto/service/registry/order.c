@@ -55,6 +55,8 @@ struct move_outcome order_validate(struct order *o, const struct registry *r, mo
 			return fail(&c.peer, "does not run it", c.reason);
 		if (would_break_primary(&c, o->refusal))
 			return fail(&c.peer, "does not meet a prerequisite", o->refusal);
+		if (c.state == REPORT_RUNNING && c.report->evidence.cannot_start)
+			return fail(&c.peer, "could not start it again", c.report->evidence.restart_error);
 	}
 	return pending;
 }

@@ -8,6 +8,7 @@ from typing import Any
 from lib.addresses import CIDR, LONG_TERM, V4, V6, AddressCase
 from lib.candidate import read_service
 from lib.leases import wait_shown, wait_voter_set
+from lib.members import change_members
 from lib.resources import SystemdCase
 from lib.services import Service, Supervisor
 from lib.terminal import unwrap
@@ -81,13 +82,18 @@ class Files(unittest.TestCase):
         for node, state in (a, "running"), (b, "standby"):
             self.define(node, resources=[{"command": [str(app)]}])
             self.start(node, state)
-        for command, code in ("can restart --hold=0", 1), ("node drain", 1), ("node drain --wait --timeout 1s", 75):
+        for command, code in ("can restart --hold=0", 1), ("node drain", 1), ("node drain --wait --timeout 1s", 75), \
+                ("service move web", 1):
             wait_until("a restart is safe", lambda: a.ctl("can", "restart", "--hold=0", check=False).code == 0)
             app.rename(self.s.dir / "old")
             self.assertEqual(a.ctl(*command.split(), check=False).code, code)
             self.assertEqual([c["last_choice"] for c in read_service(a, "web")["candidates"] if not c["self"]], [True])
             (self.s.dir / "old").rename(app)
-        self.assertEqual([e for e in a.json("timeline")["events"] if e.get("what") == "drained"], [])
+        wait_finding(a, "web", "")
+        app.unlink()
+        self.assertIn("could not start it again", unwrap(b.ctl("service", "restart", "web", check=False).err))
+        events = [e.get("what") for e in a.json("timeline")["events"]]
+        self.assertEqual([what for what in events if what in ("drained", "lease_given", "service_restarted")], [])
 
     def test_no_service_moves_to_a_standby_that_may_restart(self):
         a, b, c = self.cluster
@@ -100,6 +106,19 @@ class Files(unittest.TestCase):
             self.assertIn("may stop at any moment", unwrap(c.ctl("service", "move", "web", *target, check=False).err))
         b.ctl("node", "undrain")
         self.assertTrue(b.json("service", "move", "web")["changed"])
+
+    def test_no_start_or_removal_relies_on_a_server_that_may_restart(self):
+        a, b, c = self.cluster
+        self.define(a, check="true")
+        self.start(a, "running")
+        a.ctl("service", "stop", "web")
+        wait_until("it may restart", lambda: a.ctl("can", "restart", "--hold", "5m", check=False).code == 0)
+        wait_shown(b, "restart", a)
+        for refused in b.ctl("service", "start", "web", check=False), change_members(self.cluster, b, "remove", c.peer_id, check=False):
+            self.assertNotEqual(refused.code, 0)
+            self.assertIn("may stop at any moment", unwrap(refused.err))
+        a.ctl("node", "undrain")
+        a.ctl("service", "start", "web")
 
     def test_a_port_that_another_service_uses_makes_a_standby_the_last_choice(self):
         a, b, _ = self.cluster
