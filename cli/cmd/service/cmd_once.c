@@ -137,6 +137,13 @@ static void on_refused(void *arg, int code)
 	o->refusal = code;
 }
 
+static void on_barred(void *arg)
+{
+	struct once *o = arg;
+
+	o->invocation.barred_ms = wall_ms();
+}
+
 /* Every server refuses it. If one ran the job, the empty output of the others could replace its result. */
 static int refuse_output(const struct once *o)
 {
@@ -199,6 +206,11 @@ static int find_run(struct once *o)
 {
 	o->run = job_find_run(&o->runs, &o->invocation, wall_ms());
 	job_join_rerun(&o->watch, o->run, &o->invocation);
+	if (!o->run && job_is_overtaken(&o->runs, &o->invocation))
+		return out_fail(o->c, CLI_FAILED, "to run the command anyway: --rerun",
+			"job '%s' was skipped, because a later key than '%s' has started while this server could not "
+			"run it",
+			o->name, cli_value(o->c, "key"));
 	if (!job_may_be_evicted(&o->watch, &o->runs, &o->invocation))
 		return 0;
 	return out_fail(o->c, CLI_FAILED, "to run the command anyway: --rerun",
@@ -454,6 +466,7 @@ int cmd_once(struct cli *c)
 		.first_argument = 1,
 		.arg = &o,
 		.on_value = on_value,
+		.on_barred = on_barred,
 		.on_refused = on_refused,
 		.on_granted = on_granted,
 		.on_ended = on_ended};

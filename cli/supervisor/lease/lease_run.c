@@ -72,6 +72,12 @@ static int fail_timeout(struct run *r)
 		reason);
 }
 
+static void note_barred(const struct run *r)
+{
+	if (r->o->on_barred)
+		r->o->on_barred(r->o->arg);
+}
+
 static int keep_waiting(struct run *r, const struct lease_link_event *e)
 {
 	const char *job = job_name_of(r->o->lease);
@@ -82,6 +88,8 @@ static int keep_waiting(struct run *r, const struct lease_link_event *e)
 			job ? "job" : "the command of lease", job ? job : r->o->lease);
 	r->is_excluded =
 		!e->lease.holder_id && (e->lease.why == LEASES_WHY_DRAINED || e->lease.why == LEASES_WHY_NO_VOTE);
+	if (e->lease.why != LEASES_WHY_NONE && e->lease.why != LEASES_WHY_HELD && e->lease.why != LEASES_WHY_BUSY)
+		note_barred(r);
 	if (!e->reason)
 		return LEASE_RUN_GO_ON;
 	if (e->lease.why == LEASES_WHY_DRAINED && job)
@@ -103,6 +111,8 @@ static int handle_refusal(struct run *r, const struct lease_link_event *e)
 		return rpc_fail(r->c, reply);
 	if (reply->code != RPC_ERR_BUSY && reply->code != RPC_ERR_NOT_READY && reply->code != RPC_ERR_SHUTTING_DOWN)
 		return rpc_fail(r->c, reply);
+	if (reply->code != RPC_ERR_BUSY)
+		note_barred(r);
 	/* This wait may never end by itself, so it is also reported without a terminal. */
 	if (refusal.is_node_full && !r->warned_of_limit && !r->try_once && !isatty(STDERR_FILENO))
 		out_note(r->c, "waiting for lease '%s': %s", r->o->lease, reply->message);

@@ -19,6 +19,8 @@ struct lease_run_opts {
 	/* Gets the lease's stored value ("" if it has none) when the wait begins, after each event of the lease, and
 	 * once a second, while a quorum answers. Returns LEASE_RUN_GO_ON to keep waiting, or an exit code. */
 	int (*on_value)(void *arg, const char *value);
+	/* This server cannot compete for the lease at the moment, as when it is drained or has no quorum. */
+	void (*on_barred)(void *arg);
 	/* The command cannot be fenced, and lease_run() is about to return `code`. The error has been printed. */
 	void (*on_refused)(void *arg, int code);
 	/* The lease has been granted. Returns LEASE_RUN_GO_ON to start the command, or an exit code. */

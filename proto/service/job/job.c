@@ -431,6 +431,16 @@ void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_i
 		i->is_rerun = false;
 }
 
+bool job_is_overtaken(const struct job_runs *runs, const struct job_invocation *i)
+{
+	if (!has_key(i->key) || i->is_rerun || !is_higher(runs->highest, i->rank))
+		return false;
+	for (const struct job_run *r = runs->at; r < runs->at + runs->count; r++)
+		if (r->started_ms > i->invoked_ms && r->started_ms <= i->barred_ms)
+			return true;
+	return false;
+}
+
 bool job_is_superseded(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i)
 {
 	return has_key(i->key) && run != &runs->at[0] && runs->at[0].started_ms <= i->invoked_ms;

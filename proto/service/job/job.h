@@ -70,6 +70,7 @@ struct job_invocation {
 	char key[JOB_KEY_SIZE], rank[JOB_RANK_SIZE], command[JOB_COMMAND_SIZE];
 	struct peer_id node;
 	int64_t invoked_ms, within_ms;
+	int64_t barred_ms; /* when it last saw that its server could not compete for the lease; 0: never */
 	int zone_min;
 	int retries;
 	bool is_at_least_once;
@@ -121,6 +122,8 @@ void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_i
 /* Whether another key had started after `run` when the invocation came. Going back to an old release looks like that.
  */
 bool job_is_superseded(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
+/* For an invocation without a run: whether a later key has started while its server could not compete. */
+bool job_is_overtaken(const struct job_runs *runs, const struct job_invocation *i);
 /* Whether `run` is known to have had another command line. Two jobs may then have the same name. */
 bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* Whether the invocation's run may be one that the voters forgot when they were restored at `restored_ms` (0: never).

@@ -67,6 +67,17 @@ class Once(unittest.TestCase):
     def listed(self) -> Any:
         return next((j for j in self.cluster[2].json("once", "--list")["jobs"] if j["job"] == self.job), None)
 
+    def test_a_key_that_waits_on_a_drained_server_does_not_run_after_a_later_one(self):
+        first, _, drained = self.cluster
+        drained.ctl("node", "drain")
+        self.addCleanup(drained.ctl, "node", "undrain")
+        waiting = self.start(drained, "--key", "101")
+        wait_until("it waits", lambda: any(x["lease"].endswith(self.job) for x in drained.ask("lease.list")["leases"]))
+        self.assertEqual(self.finish(self.start(first, "--key", "102"))[0], [0])
+        codes, texts = self.finish(waiting)
+        self.assertEqual((codes, "a later key than '101'" in texts[0], self.runners()), ([1], True, [first.name]))
+        self.assertEqual(self.finish(self.start(first, "--key", "101"))[0], [0])  # it has never run
+
     def interrupt(self, sig: int, *options: str) -> tuple[subprocess.Popen[str], ...]:
         """The first node is interrupted while it runs the job. Returns all three invocations."""
         first, *others = self.cluster
