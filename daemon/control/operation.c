@@ -42,7 +42,7 @@ static void name_user(uid_t uid, char to[AUTHOR_NAME_MAX + 1])
 		(void)fclose(file);
 }
 
-static void name_caller(const struct call *c, char to[AUTHOR_NAME_MAX + 1])
+void operation_name_caller(const struct call *c, char to[AUTHOR_NAME_MAX + 1])
 {
 	const struct client *client = call_client(c);
 	char admin[NODE_NAME_SIZE];
@@ -74,7 +74,7 @@ struct operation_record *operation_record_new(const struct call *c, const struct
 	char name[AUTHOR_NAME_MAX + 1];
 
 	r->at = loop_wall(call_node(c)->loop);
-	name_caller(c, name);
+	operation_name_caller(c, name);
 	(void)author_format(name, call_text(c, "reason"), r->author);
 	if (method->id == METHOD_SERVICE_NOTE_CHANGE) /* the client has made the change itself */
 		(void)snprintf(r->text, sizeof(r->text), "service.%.8s %.64s", call_text(c, "action"), object);

@@ -27,5 +27,6 @@ struct answer *operation_refuse_end(struct call *c, enum author_leave result, co
 
 /* Writes the name under which an admin key appears in records and results. Returns `to`. */
 const char *operation_name_admin(const struct control_node *n, const struct peer_id *admin, char to[NODE_NAME_SIZE]);
+void operation_name_caller(const struct call *c, char to[AUTHOR_NAME_MAX + 1]);
 
 #endif

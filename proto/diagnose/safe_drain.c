@@ -114,12 +114,24 @@ static bool pass_database_reports(struct safe_drain *d, const struct node_facts 
 	return true;
 }
 
+/* A member can leave without quorum, so it takes no turn. But the server that has one may count on it. */
+static bool pass_foreign_turn(struct safe_drain *d, const struct node_facts *f)
+{
+	const size_t turn = node_facts_find_turn(f);
+
+	if (turn == NO_SERVER || f->servers[turn].is_self || !consequences_depend_on_other_drains(f))
+		return true;
+	enter_step(d, SAFE_DRAIN_RESTART_LEASE, "%s holds the restart lease",
+		node_facts_find_lease(f, LEASE_RESTART)->holder_name);
+	return false;
+}
+
 static bool pass_restart_lease(struct safe_drain *d, const struct node_facts *f)
 {
 	const struct lease_facts *l = node_facts_find_lease(f, LEASE_RESTART);
 
 	if (d->kind == OPERATION_LEAVE)
-		return true;
+		return pass_foreign_turn(d, f);
 	d->wants_restart_lease = true;
 	if (l && l->here == LEASES_HELD)
 		return true;

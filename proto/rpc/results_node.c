@@ -296,7 +296,7 @@ RESULT(node.drain,
 
 RESULT(node.reserve_restart,
 	"Waits up to 15 s for the lease `restart`, and holds it for 2 minutes. A repetition in the first 3 minutes renews that. A stop of "
-	"p2posd without `node.restarting`, `node.drain` and `node.undrain` end it.")
+	"p2posd without `node.restarting` ends it, and so do `node.drain` and `node.undrain` by the same user.")
 	FIELD(left_ms, uint, "")
 
 RESULT(node.confirm,

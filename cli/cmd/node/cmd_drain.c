@@ -154,7 +154,7 @@ static void print_undrained(struct cli *c, json_t *r)
 	(void)c;
 	puts(json_is_true(json_object_get(r, "changed"))
 			? "this node is back in service"
-			: "this node was not drained, and has given up any turn to restart");
+			: "this node was not drained; if you had its turn to restart, that has ended");
 }
 
 int cmd_node_undrain(struct cli *c)

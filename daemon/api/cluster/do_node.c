@@ -228,7 +228,7 @@ static struct answer *drain_node(struct call *c)
 		return refused;
 	if (!note_drain_user(c, &is_new_user))
 		return call_fail(c, RPC_ERR_BUSY, "the drain of this node has no room for another user");
-	restart_turn_end(call_client(c)->control); /* a drain takes its own turn */
+	restart_turn_leave(c); /* a drain takes its own turn */
 	if (waits || (!call_flag(c, "force") && drain_run_is_immediate(call_client(c)->control)))
 		return drain_run_join(c, is_new_user);
 	return plain_drain_set(c, true);
@@ -254,7 +254,7 @@ struct answer *do_NODE_UNDRAIN(struct call *c)
 	}
 	if (is_drained(n))
 		(void)text_copy(n->undrained_by, sizeof(n->undrained_by), bytes_str(call_author(c)));
-	restart_turn_end(n->control);
+	restart_turn_leave(c);
 	return plain_drain_set(c, false);
 }
 

@@ -7,6 +7,7 @@
 
 #include "daemon/api/dispatch.h"
 #include "daemon/control/client.h"
+#include "daemon/control/operation.h"
 #include "daemon/control/server.h"
 #include "daemon/lease/feature.h"
 #include "proto/base/mem.h"
@@ -28,6 +29,7 @@ struct restart_turn {
 	mono_t deadline; /* of the wait, and then of the turn */
 	mono_t began;
 	int64_t length_ms;
+	struct author_list users; /* who have got a yes; empty after a restart of p2posd */
 	bool is_held;
 	bool is_local;   /* no other node depends on this one, so the turn needs no lease */
 	bool is_upgrade; /* it bars no work, and ends when p2posd is back */
@@ -59,6 +61,29 @@ void restart_turn_end(struct control *c)
 	restart_turn_close(c);
 	if (has_lease)
 		(void)lease_drive_leave(leases_of(c->node), LEASE_RESTART, NULL);
+}
+
+static const char *name_user(const struct call *c, char to[AUTHOR_TEXT_SIZE])
+{
+	char name[AUTHOR_NAME_MAX + 1];
+
+	operation_name_caller(c, name);
+	return author_format(name, NULL, to);
+}
+
+static void add_user(const struct call *c, struct restart_turn *t)
+{
+	(void)author_list_join(
+		&t->users, name_user(c, (char[AUTHOR_TEXT_SIZE]){0}), NULL); /* it holds at least seven */
+}
+
+void restart_turn_leave(const struct call *c)
+{
+	struct control *control = call_client(c)->control;
+	struct restart_turn *t = control->restart_turn;
+
+	if (t && author_list_leave(&t->users, name_user(c, (char[AUTHOR_TEXT_SIZE]){0}), false) == AUTHOR_LEAVE_ENDS)
+		restart_turn_end(control);
 }
 
 void restart_turn_notify(struct control *c, const struct leases_decision *d)
@@ -177,6 +202,7 @@ static struct answer *renew_turn(struct call *c, struct restart_turn *t)
 
 	if (mono_since_ms(now, t->began) > RENEWAL_MS)
 		return call_fail(c, RPC_ERR_TIMEOUT, "the turn of this node cannot be renewed any more");
+	add_user(c, t);
 	t->is_upgrade &= call_flag(c, "upgrade");
 	t->deadline = mono_max(t->deadline, mono_add_ms(now, TURN_MS));
 	return call_ok(c, encode_result(mono_since_ms(t->deadline, now)));
@@ -192,7 +218,7 @@ struct answer *do_NODE_RESERVE_RESTART(struct call *c)
 	if (answer)
 		return answer;
 	if (call_flag(c, "cancel")) {
-		restart_turn_end(control);
+		restart_turn_leave(c);
 		return call_ok(c, encode_result(0));
 	}
 	if (t && t->is_held && t->length_ms > 0 && t->is_local <= call_flag(c, "local"))
@@ -204,6 +230,7 @@ struct answer *do_NODE_RESERVE_RESTART(struct call *c)
 		return call_fail(c, RPC_ERR_BUSY, "this node cannot ask for the lease '" LEASE_RESTART "' now");
 	t->is_upgrade = call_flag(c, "upgrade");
 	t->is_fixed = hold_ms > 0;
+	add_user(c, t);
 	answer = call_later(c, &t->ticket);
 	ticket_limit(t->ticket, 2 * WAIT_MS);
 	return answer;
