@@ -12,7 +12,7 @@ from lib.members import (apply_description, change_members, grant_service, invit
 from lib.older import restart_as_older
 from lib.services import Service
 from lib.terminal import on_terminal, show
-from p2pos import P2POSCTL, PATIENCE, ROOT, Answer, Cluster, Node, ctl, needs_older, strangers, wait_until
+from p2pos import P2POSCTL, PATIENCE, ROOT, Answer, Cluster, Node, ctl, needs_older, strangers, timed, wait_until
 
 
 def read_tags(observer: Node, node: Node, field: str = "tags") -> dict[str, str]:
@@ -461,6 +461,7 @@ class Alone(unittest.TestCase):
         change_members(c, c[0], "rollback", first)
         self.assertEqual(read_tags(c[0], c[0]), {})
 
+    @timed  # each call must end within its default timeout
     def test_a_description_fits_up_to_its_limit_and_is_refused_beyond(self) -> None:
         c = self.enterContext(Cluster(1)).form()
         workers = strangers(3300)
