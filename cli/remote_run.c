@@ -201,6 +201,8 @@ static int run_command(struct cli *c, const struct input *in)
 {
 	if (is_command(c, "config apply") && !c->no_input && !c->yes && !cli_given(c, "dry-run"))
 		return confirm_and_apply(c, in);
+	if (cli_given(c, "show-secrets"))
+		secret_protect_stdout();
 	if (cli_given(c, "show-secrets") && c->tty && !cli_given(c, "force"))
 		return run_on_server(c, in, "force");
 	return run_on_server(c, in, NULL);

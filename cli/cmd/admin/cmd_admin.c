@@ -261,6 +261,8 @@ int cmd_admin_bundle(struct cli *c)
 	if (!out && !cli_given(c, "show-bundle"))
 		return out_fail(c, CLI_USAGE, c->command->examples[0],
 			"the bundle contains the admin key: use --out FILE to save it, or --show-bundle to print it");
+	if (cli_given(c, "show-bundle"))
+		secret_protect_stdout();
 	code = fill_bundle(c, &b);
 	if (!code)
 		code = print_text(c, &b, &words, &text);

@@ -225,6 +225,7 @@ static int put_out(struct cli *c, const struct key_pair *k, struct buf *text)
 	if (c->json)
 		return out_fail(c, CLI_USAGE, "write the key to a file: --out FILE",
 			"a private key cannot be printed with --json");
+	secret_protect_stdout();
 	fwrite(text->data, 1, text->len, stdout);
 	return CLI_OK;
 }

@@ -477,8 +477,10 @@ int cmd_config_show(struct cli *c)
 	if (cli_given(c, "show-secrets") && !c->tty && !cli_given(c, "force"))
 		return out_fail(c, CLI_USAGE, "to print them anyway, add --force",
 			"--show-secrets would print keys, and the output is not a terminal");
-	if (cli_given(c, "show-secrets"))
+	if (cli_given(c, "show-secrets")) {
+		secret_protect_stdout();
 		return show_with_secrets(c);
+	}
 	code = rpc_call(c, cli_given(c, "effective") ? "config.effective" : "config.get", NULL, 0, &r);
 	return code ? code : out_result(c, r, CLI_OK, print_value);
 }

@@ -244,8 +244,10 @@ static int make_bundle(struct cli *c, struct founding *f, const char *dns, const
 		bytes_str(dns ? dns : json_string_value(json_array_get(reachable, 0))));
 	if (admin_bundle_print(&text, &b) == 0)
 		code = secret_write_line(c, path, buf_cstr(&text));
-	if (!code && cli_given(c, "show-bundle"))
+	if (!code && cli_given(c, "show-bundle")) {
+		secret_protect_stdout();
 		json_object_set_new(result, "bundle", json_string(buf_cstr(&text)));
+	}
 	json_object_set_new(json_object_get(result, "files"), "bundle", json_string(path));
 	admin_bundle_deinit(&b);
 	buf_deinit(&text);

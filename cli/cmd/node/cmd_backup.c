@@ -438,6 +438,8 @@ int cmd_node_backup(struct cli *c)
 	if (is_piped && (c->tty || c->json || c->field))
 		return out_fail(
 			c, CLI_USAGE, NULL, "the archive cannot be written to a terminal or as JSON: name a file");
+	if (is_piped)
+		secret_protect_stdout();
 	place_locate(c, &k.place);
 	k.backup.spool_dir = k.place.dir;
 	code = collect(&k);

@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 from lib.advice import Console
-from p2pos import P2POSCTL, Formed, ctl, run
+from p2pos import Formed, ctl
 
 SYSTEM = "--system-key @system.key"
 # Every option or argument that names a file to write, and a command line in which that file is $OUT.
@@ -82,10 +82,10 @@ class Outputs(Formed):
                 self.assert_kept(f"{name.rpartition(' ')[0]} {rest}", f"{i}{file}", key)
 
     def test_a_key_that_is_redirected_into_a_file_is_private(self) -> None:
-        for i, command in enumerate(("key generate", "keygen --new-system")):
-            path = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / f"{i}.key"
-            run(["sh", "-c", f'umask 022; "$0" {command} > "$1"', P2POSCTL, path])
-            self.assertEqual(path.stat().st_mode & 0o777, 0o600)
+        for i, command in enumerate(("key generate", "keygen --new-system", "key convert @system.key --to pem", "node backup -",
+                                     "config show --show-secrets --force", "admin bundle --admin-key @admin.key --show-bundle")):
+            self.console.type(f"umask 022; p2posctl {command} > {i}.secret")
+            self.assertEqual((self.console.dir / f"{i}.secret").stat().st_mode & 0o777, 0o600, command)
 
     def test_a_key_is_recognized_in_every_form(self) -> None:
         console, convert = self.console, "p2posctl key convert @system.key --to"
