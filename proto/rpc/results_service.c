@@ -108,7 +108,7 @@ RESULT_IS(lease.value, StoredValue,
 
 RESULT(lease.values, "")
 	FIELD(values, [StoredValue], "")
-	FIELD(copied, bool, "false until a new or restored node has copied the values of the others")
+	OPTIONAL(copied, bool, "false until a new or restored node has copied the values of the others")
 
 RESULT(lease.store,
 	"Responds once a quorum has the value on disk. Fails with `not_found` unless this node holds the lease. After "

@@ -2390,7 +2390,7 @@ export interface Results {
 	'lease.values': {
 		values: StoredValue[];
 		/** false until a new or restored node has copied the values of the others */
-		copied: boolean;
+		copied?: boolean;
 	};
 	'lease.store': {
 		lease: string;
