@@ -6,9 +6,9 @@
 . tests/lib/node.sh
 
 NEED_ROOT="web slow-web peers interop long-e2e long-interop watchdog kernels arm64 release-build bench" # their tools are downloaded only by root
-BOOT_MACHINES="packages sabotage-sample fleet debian-11 debian-12 debian-13 upgrade guides sabotage postgres-versions
+BOOT_MACHINES="packages fleet debian-11 debian-12 debian-13 upgrade guides sabotage postgres-versions
   release-files fresh-booted fresh-container fresh-unstable fresh-ubuntu long-debian image"
-NEED_GIT="bench debian-tree deb full-deb release-build $BOOT_MACHINES" # they install a clone of HEAD
+NEED_GIT="bench debian-tree full-deb release-build $BOOT_MACHINES" # they install a clone of HEAD
 
 BUILD_PACKAGES="gcc make pkg-config libc6-dev libuv1-dev libsodium-dev libsqlite3-dev libc-ares-dev libminiupnpc-dev
   libjansson-dev libgnutls28-dev libngtcp2-dev libngtcp2-crypto-gnutls-dev libsmartcols-dev libpq-dev uthash-dev zlib1g-dev
@@ -69,7 +69,7 @@ list_packages() { # stage
 # Prints the reason and fails if the machine permits no part of the stage. In other stages, single tests are skipped.
 check_abilities() { # stage
   case $1 in
-    installer | deb | full-deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
+    installer | full-deb | debian-tree) tests/lib/abilities mounts netns users containers ;;
     restricted | fresh-booted) tests/lib/abilities mounts netns users sysctl userns cgroups containers loop priority ptrace ipv6 ;;
     postgres | *chaos) tests/lib/abilities mounts netns users ;;
     bench | sabotage*) tests/lib/abilities mounts netns users containers cgroups loop ;;

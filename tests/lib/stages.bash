@@ -8,10 +8,10 @@
 
 QUICK="build text unit short-sim corpus smoke"
 SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count reads sim asan-sim model peers previous-build
-  debian-tree deb installer packages sabotage-sample e2e asan-smoke web faults interop timed restricted"
-RELEASE="build large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build release-files
-  upgrade guides asan-e2e slow-e2e slow-web fresh-booted fresh-container fresh-unstable fresh-ubuntu postgres-versions
-  chaos sabotage bench"
+  debian-tree installer e2e asan-smoke web faults interop timed restricted"
+RELEASE="build packages large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build
+  release-files upgrade guides asan-e2e slow-e2e slow-web fresh-booted fresh-container fresh-unstable
+  fresh-ubuntu postgres-versions chaos sabotage bench"
 LONG="build $(sed -n 's/^gate  *//p' tests/excused.txt)"
 BY_NAME="lint" # a group of stages
 
@@ -22,8 +22,8 @@ BY_NAME="lint" # a group of stages
 PHASES=(
   "build download"
   "size,quick-lint,shell text,web-lint,reads debian-tree &count,sim,model,tidy"
-  "unit,asan-unit short-sim,corpus,peers,previous-build deb"
-  "smoke,e2e web,faults packages,sabotage-sample installer,interop,asan-smoke &asan-sim"
+  "unit,asan-unit short-sim,corpus,peers,previous-build"
+  "smoke,e2e web,faults packages installer,interop,asan-smoke &asan-sim"
   "timed"
   "restricted"
   # The release gate. Two lanes mostly wait for real processes, and two compute at a low priority.
@@ -124,17 +124,6 @@ run_restricted() { # kinds
 }
 stage_restricted() { run_restricted "docker user"; }
 
-# The portable package, because it fails to link if the code calls a function that an older system lacks.
-stage_deb() { LIBRARIES=bundled tests/packages --build trixie; }
-stage_packages() {
-  [ -d "$results_dir/$round/deb" ] || stage_deb || return 1
-  tests/packages --install trixie && tests/lifecycle trixie && tests/e2e/fleet-postgres --setup-only trixie
-}
-stage_sabotage_sample() {
-  [ -d "$results_dir/$round/deb" ] || stage_deb || return 1
-  tests/e2e/fleet-sabotage --sites 2 --steps 0 trixie holder-virtual-ip-is-deleted standby-drops-http \
-    standby-haproxy-is-masked witness-config-has-typo
-}
 stage_installer() { build all && record installer bats --tap tests/bats; }
 
 build_release() { # commit, [directory, settings for make...]
@@ -223,7 +212,7 @@ list_unrelated_files() { # stage
     fuzz) echo "$manual $page $end_to_end tests/bench tests/sim tests/model install.sh" ;;
     full-asan) echo "$manual $page $end_to_end tests/bench tests/model install.sh" ;;
     debian-1?) echo "$manual $page $in_process $end_to_end tests/bench" ;;
-    upgrade | guides | sabotage) echo "$manual $page $in_process tests/bench tests/e2e/*test_*.py" ;;
+    packages | upgrade | guides | sabotage) echo "$manual $page $in_process tests/bench tests/e2e/*test_*.py" ;;
     asan-e2e | slow-e2e | chaos) echo "$manual $page $in_process $machines" ;;
     postgres-versions) echo "$manual $page $in_process" ;;
     bench) echo "$manual $page $machines tests/unit tests/fuzz tests/model tests/e2e/*test_*.py" ;;
@@ -234,6 +223,7 @@ list_unrelated_files() { # stage
 list_readers() { # stage
   case $1 in
     full-asan) find tests/unit -name '*.c' ;;
+    packages) echo tests/e2e/fleet-postgres ;;
     upgrade) echo tests/e2e/fleet-upgrade ;;
     guides) printf '%s\n' tests/e2e/fleet-{postgres,provision,reboot} ;;
     sabotage) echo tests/e2e/fleet-sabotage ;;
@@ -257,6 +247,11 @@ count_rounds() { # program
     changes | failover | leases | mixed) echo 5 ;;
     *) echo 8 ;;
   esac
+}
+# The portable package, because it fails to link if the code calls a function that an older system lacks.
+stage_packages() {
+  LIBRARIES=bundled tests/packages --build trixie || return 1
+  tests/packages --install trixie && tests/lifecycle trixie && tests/e2e/fleet-postgres --setup-only trixie
 }
 stage_seeds() {
   local program first

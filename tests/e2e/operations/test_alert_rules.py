@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 from lib.prometheus import RULES, find_program
-from p2pos import LONG, P2POSCTL, ROOT, Cluster, run
+from p2pos import LONG, P2POSCTL, ROOT, Cluster, long_test, run
 
 TABLE = re.findall(r"^\| `(\w+)`.*?\|.*?\|.*?\|(.*?)\|", (ROOT / "docs/reference/problems.md").read_text(), re.M)
 SERVERS = "abc"  # each has a name of one letter
@@ -92,6 +92,7 @@ class Rules(unittest.TestCase):
             case("they have never answered", series("up", 0), "P2posAllTargetsDown"),
             case("they have left the service discovery", series("up", "1x10 stale"), "P2posMetricsMissing"))
 
+    @long_test
     def test_a_textfile_that_nobody_renews_does_not_count(self):
         file = 'node_textfile_mtime_seconds{file="/var/lib/prometheus/node-exporter/p2pos.prom"}'
         self.check(
@@ -106,6 +107,7 @@ class Rules(unittest.TestCase):
             case("on one server", healthy("a", p2pos_status_timestamp_seconds=60) + healthy("bc") + problem("no_quorum", on="a"),
                  "P2posTargetDown"))
 
+    @long_test
     def test_a_forgotten_pause_raises_one_alert(self):
         def service(name: str, **values: object) -> list[dict[str, str]]:
             values = {"paused": 1, "stopped": 0, "has_holder": 1, "up": 1} | values

@@ -21,7 +21,7 @@ import unittest
 from lib import advice
 from lib.abilities import needs
 from lib.certificates import Authority
-from p2pos import LONG, P2POSCTL, P2POSD, PATIENCE, PLAIN_CTL, ROOT, Answer, Failed, run, wait_until
+from p2pos import LONG, P2POSCTL, P2POSD, PATIENCE, PLAIN_CTL, ROOT, Answer, Failed, long_test, run, wait_until
 
 SYSTEM = "linux-" + {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
 CURRENT = run([P2POSD, "--version"]).out.split()[1]
@@ -434,6 +434,7 @@ class BadReleases(WithMachine):
         self.assertIn("waiting for a newer version", m.update("apply --force").err)
 
 
+@long_test
 class PowerCuts(WithMachine):
     def test_a_power_cut_at_any_step_leaves_a_working_node_that_can_update(self) -> None:
         m = self.machine

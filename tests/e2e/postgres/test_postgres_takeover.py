@@ -78,6 +78,7 @@ class Restores(TakeoverCase):
         self.assertEqual(a.query("select pg_is_in_recovery()"), ["t"])
 
 
+@long_test
 class Archives(TakeoverCase):
     def archive_wal(self, primary: Copy) -> None:
         name, = primary.query("select pg_walfile_name(pg_switch_wal())")

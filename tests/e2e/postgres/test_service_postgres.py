@@ -199,6 +199,7 @@ class Restarts(PostgresCase):
         self.assertEqual(self.site.read_record(a)["standbys"], [b.name])
 
 
+@long_test
 class CatchUp(PostgresCase):
     """These wait for the long term, so that the sanitizers cover an election, a fetch of WAL and a rewind."""
 
@@ -464,6 +465,7 @@ class SynchronousFailover(PostgresCase):
 
 
 @timed
+@long_test
 class ReplacedCopies(PostgresCase):
     OPTIONS = SHORT_TERM
 

@@ -235,6 +235,7 @@ class Pair(AddressCase):
 
 
 class Replica(Pair):
+    @long_test
     def test_a_replica_that_accepts_no_client_is_the_last_choice(self):
         self.settle()
         run(["redis-cli", "-e", "CONFIG", "SET", "bind", "127.0.0.1"], netns=self.net.names[1])
@@ -271,6 +272,7 @@ class Replica(Pair):
         self.heal()
         self.settle()
 
+    @long_test
     def test_a_replica_of_an_earlier_run_of_redis_is_not_synchronized(self):
         """It has not noticed that its connection is dead, and its offset is higher than that of the new run."""
         self.settle()
