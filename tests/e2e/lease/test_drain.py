@@ -61,7 +61,7 @@ class Drain(unittest.TestCase):
         self.addCleanup(LeaseRunner(other, "import", *LONG_TERM, command="exit 0").end)
         wait_shown(node, "import", node, other)
         node.ctl("node", "drain")
-        self.assertIn("finished the command under lease import", other.ctl("timeline").out)
+        self.assertIn("what=lease_finished reason=import", other.ctl("timeline").out)
 
     def test_a_command_without_a_successor_is_stopped_only_with_force_and_then_fails(self) -> None:
         node, begun = self.cluster[0], self.cluster.dir / "begun"
