@@ -256,17 +256,6 @@ class Leases(unittest.TestCase):
         a.ctl("lease", "run", "restart", "--", "true")
         wait_free()
 
-    def test_neither_another_user_nor_a_leaving_member_cuts_a_turn_short(self) -> None:
-        a, b, c = cluster = self.enterContext(Cluster(3)).form()
-        wait_settled(cluster)
-        a.ctl("can", "restart", "--hold", "5m", env={"SUDO_USER": "ann"})
-        for command in ("drain", "--wait"), ("undrain",):
-            a.ctl("node", *command, env={"SUDO_USER": "bob"})
-        wait_shown(b, "restart", a)
-        refused = b.ctl("member", "leave", "--wait", "--yes", "--timeout", "1s", check=False)
-        self.assertEqual((refused.code, "holds the restart lease" in refused.err), (75, True), refused.err)
-        self.assertEqual(c.ctl("can", "restart", "--hold=0", check=False).code, 1)
-
     def test_no_new_work_starts_on_a_voter_or_a_worker_after_a_yes(self) -> None:
         a, _, _, worker = cluster = self.enterContext(Cluster(4)).form()
         a.ctl("member", "role", "non-voting", worker.peer_id, "--admin-key", cluster.admin_key, "--yes")

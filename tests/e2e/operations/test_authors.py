@@ -6,6 +6,7 @@ import unittest
 
 from lib.abilities import needs
 from lib.advice import Console, find_hint, runs
+from lib.leases import read_leases, wait_settled
 from lib.older import restart_as_older
 from lib.services import Service
 from p2pos import P2POSCTL, Cluster, Node, needs_older, run, wait_until
@@ -203,3 +204,17 @@ class Authors(unittest.TestCase):
         for node, begin, end in (b, "service pause shop", "service resume shop"), (old, "node drain --force", "node undrain"):
             node.ctl(*begin.split(), env=BOB)
             self.assertIn("by an unknown user", node.ctl(*end.split(), env=BOB, check=False).err)
+
+
+@needs("users")
+class Turns(unittest.TestCase):
+    def test_neither_another_user_nor_a_leaving_member_cuts_a_turn_short(self) -> None:
+        a, b, c = cluster = self.enterContext(Cluster(3)).form()
+        wait_settled(cluster)
+        a.ctl("can", "restart", "--hold", "5m", env=ALICE)
+        for command in ("drain", "--wait"), ("undrain",):
+            a.ctl("node", *command, env=BOB)
+        wait_until("the turn lasts", lambda: read_leases(b).get("restart", {}).get("holder") == a.peer_id)
+        refused = b.ctl("member", "leave", "--wait", "--yes", "--timeout", "1s", check=False)
+        self.assertEqual((refused.code, "holds the restart lease" in refused.err), (75, True), refused.err)
+        self.assertEqual(c.ctl("can", "restart", "--hold=0", check=False).code, 1)
