@@ -7,11 +7,11 @@
 . tests/lib/prerequisites.bash
 
 QUICK="build text unit short-sim corpus smoke"
-SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count reads sim asan-sim model peers previous-build
-  debian-tree installer e2e asan-smoke web faults interop timed restricted"
-RELEASE="build packages large-model planted seeds full-asan fuzz full-deb debian-11 debian-12 debian-13 release-build
-  release-files upgrade guides asan-e2e slow-e2e slow-web fresh-booted fresh-container fresh-unstable
-  fresh-ubuntu postgres-versions chaos sabotage bench"
+SYSTEM="build size quick-lint text shell tidy web-lint asan-unit count reads sim previous-build
+  debian-tree installer e2e asan-smoke web faults timed restricted"
+RELEASE="build packages peers interop model large-model planted seeds full-asan fuzz full-deb debian-11 debian-12
+  debian-13 release-build release-files upgrade guides asan-e2e slow-e2e slow-web fresh-booted
+  fresh-container fresh-unstable fresh-ubuntu postgres-versions chaos sabotage bench"
 LONG="build $(sed -n 's/^gate  *//p' tests/excused.txt)"
 BY_NAME="lint" # a group of stages
 
@@ -23,7 +23,7 @@ PHASES=(
   "build download"
   "size,quick-lint,shell text,web-lint,reads debian-tree &count,sim,model,tidy"
   "unit,asan-unit short-sim,corpus,peers,previous-build"
-  "smoke,e2e web,faults packages installer,interop,asan-smoke &asan-sim"
+  "smoke,e2e web,faults packages installer,interop,asan-smoke"
   "timed"
   "restricted"
   # The release gate. Two lanes mostly wait for real processes, and two compute at a low priority.
@@ -93,14 +93,11 @@ stage_reads() {
   build all && python3 tests/bench/reads.py --count &&
     python3 tests/bench/largest.py --count "peer.get peer: string" "member.plan add: selectors"
 }
-# The stages full-asan and seeds of the release gate run what these three leave out.
+# The stages full-asan and seeds of the release gate run what these two leave out.
 stage_asan_unit() { build asan-programs && SAMPLE=1 build check-asan-unit && build check-asan-corpus; }
 stage_sim() {
   local sampled="crowd liveness"
   build check-sim WITHOUT_SIMS="$sampled" && SAMPLE=1 build check-sim SIMS="$sampled"
-}
-stage_asan_sim() {
-  SAMPLE=1 LEASE_SEEDS=4 build check-asan-sim-small WITHOUT_SIMS="changes convergence failover flapping names long_lived_cluster"
 }
 stage_shell() {
   shellcheck install.sh .ci/run packaging/{.,man,examples,examples/handlers}/*.sh tests/{run,fresh-machine,lifecycle,packages,restricted} \
@@ -208,12 +205,12 @@ list_unrelated_files() { # stage
     slow-web) echo "$manual $in_process $machines" ;;
     # The others do not.
     seeds | planted) echo "$manual $page $end_to_end tests/bench tests/fuzz tests/model cli daemon install.sh" ;;
-    large-model) echo "$manual $page *.[ch] $end_to_end tests/bench tests/sim tests/fuzz install.sh packaging" ;;
+    model | large-model) echo "$manual $page *.[ch] $end_to_end tests/bench tests/sim tests/fuzz install.sh packaging" ;;
     fuzz) echo "$manual $page $end_to_end tests/bench tests/sim tests/model install.sh" ;;
     full-asan) echo "$manual $page $end_to_end tests/bench tests/model install.sh" ;;
     debian-1?) echo "$manual $page $in_process $end_to_end tests/bench" ;;
     packages | upgrade | guides | sabotage) echo "$manual $page $in_process tests/bench tests/e2e/*test_*.py" ;;
-    asan-e2e | slow-e2e | chaos) echo "$manual $page $in_process $machines" ;;
+    asan-e2e | slow-e2e | chaos | peers | interop) echo "$manual $page $in_process $machines" ;;
     postgres-versions) echo "$manual $page $in_process" ;;
     bench) echo "$manual $page $machines tests/unit tests/fuzz tests/model tests/e2e/*test_*.py" ;;
     fresh-*) echo "$manual $page" ;;
