@@ -159,8 +159,9 @@ static const struct cli_command messages[] = {
 	{"file accept", "NO|ID [DIR]", 1, 2, "file.accept", "Accept an offered file, if file.accept requires confirmation",
 		{"p2posctl file accept 12", "p2posctl file accept 12 /srv/releases"}, "p2posctl file list", {{0}},
 		.run = cmd_file_accept, .timeout = "limit the wait (default: 60s without progress)"},
-	{"file cancel", "NO|ID|CODE", 1, 1, "file.cancel", "Cancel the unfinished transfers of a sent file, or decline an offered file",
-		{"p2posctl file cancel 12", "p2posctl --json file cancel 12"}, "p2posctl file list", {{0}},
+	{"file cancel", "NO|ID|CODE...", 1, MANY, "file.cancel",
+		"Cancel the unfinished transfers of a sent file, or decline an offered file",
+		{"p2posctl file cancel 12", "p2posctl --json file cancel 12 13"}, "p2posctl file list", {{0}},
 		.run = cmd_file_cancel, .remote = REMOTE_RPC},
 };
 

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <poll.h>
+#include <sys/stat.h>
 
 #include "cli/reply.h"
 #include "cli/rpc.h"
@@ -10,7 +11,10 @@
 #include "proto/rpc/jsonrpc.h"
 #include "proto/view/message.h"
 
-#define CALLS_MAX 16 /* p2posd refuses further unfinished calls of one client */
+#define CALLS_MAX  16 /* p2posd refuses further unfinished calls of one client */
+#define PACKED_MIN 10 /* fewer files gain little from a pack, and can be cancelled one by one without it */
+
+static_assert(FILE_BATCH_PATHS_MAX <= FILE_PACK_FILES_MAX, "a pack can hold all paths");
 
 /* Returns `b->count` if no file has that name. */
 static size_t find_name(const struct file_batch *b, const char *name)
@@ -64,12 +68,14 @@ static void add_result(struct file_batch *b, const struct file_offer *offer, con
 	size_t i;
 
 	(void)file_offer_inbox_name(offer, name);
-	json_array_foreach (sent->messages, i, m)
+	json_array_foreach (sent->messages, i, m) {
 		json_object_update_new(m, json_pack("{s:s, s:n}", "file", name, "stored_as"));
-	json_array_foreach (sent->failed, i, m)
+		json_array_append_new(b->messages, json_copy(m));
+	}
+	json_array_foreach (sent->failed, i, m) {
 		json_object_set_new(m, "file", json_string(name));
-	json_array_extend(b->messages, sent->messages);
-	json_array_extend(b->failed, sent->failed);
+		json_array_append_new(b->failed, json_copy(m));
+	}
 }
 
 /* Offers the newest uploads, and empties `calls`. Only the first error is printed, so `code` is the one so far. */
@@ -96,7 +102,48 @@ static int offer_uploads(struct cli *c, struct file_batch *b, json_t *calls, int
 	return code;
 }
 
-int file_batch_send(struct cli *c, char *const *paths, size_t count, json_t *params, struct file_batch *ret)
+/* Counts the small files with different names at the start of `paths`. */
+static size_t count_packable(char *const *paths, size_t count)
+{
+	struct buf name = BUF_INIT;
+	json_t *names = json_object();
+	struct stat st;
+	size_t i = 0;
+
+	for (; i < count && strcmp(paths[i], "-") != 0; i++) {
+		buf_reset(&name);
+		file_upload_derive_name(paths[i], &name);
+		if (stat(paths[i], &st) != 0 || !S_ISREG(st.st_mode) || st.st_size > FILE_PACK_BYTES_MAX)
+			break;
+		if (json_object_get(names, buf_cstr(&name)))
+			break;
+		json_object_set_new(names, buf_cstr(&name), json_true());
+	}
+	json_decref(names);
+	buf_deinit(&name);
+	return i;
+}
+
+static int send_pack(struct cli *c, char *const *paths, size_t count, json_t *params, struct file_batch *b)
+{
+	struct view_error error;
+	struct view_sent sent;
+	json_t *call, *r = NULL;
+	int code = file_upload_pack(c, paths, count, b->offers, &call);
+
+	if (code)
+		return code;
+	json_object_update(call, params);
+	code = rpc_call(c, "file.send", call, FILE_UPLOAD_KEEP_MS, &r);
+	if (!code && view_decode_sent(r, &sent, &error))
+		code = reply_fail(c, "file.send", &error);
+	for (; b->count < count && !code; b->count++)
+		add_result(b, &b->offers[b->count], &sent);
+	json_decref(r);
+	return code;
+}
+
+static int send_singly(struct cli *c, char *const *paths, size_t count, json_t *params, struct file_batch *ret)
 {
 	struct buf name = BUF_INIT;
 	json_t *calls = json_array(), *upload;
@@ -104,8 +151,6 @@ int file_batch_send(struct cli *c, char *const *paths, size_t count, json_t *par
 	uint64_t bytes = 0;
 	int code = 0;
 
-	assert(count <= FILE_BATCH_PATHS_MAX);
-	*ret = (struct file_batch){.messages = json_array(), .failed = json_array()};
 	while (!code && ret->count < count && bytes < FILE_BATCH_BYTES_MAX &&
 		ret->count * recipients < FILE_BATCH_OFFERS_MAX) {
 		buf_reset(&name);
@@ -128,4 +173,18 @@ int file_batch_send(struct cli *c, char *const *paths, size_t count, json_t *par
 	json_decref(calls);
 	buf_deinit(&name);
 	return code;
+}
+
+int file_batch_send(
+	struct cli *c, char *const *paths, size_t count, json_t *params, bool may_pack, struct file_batch *ret)
+{
+	assert(count <= FILE_BATCH_PATHS_MAX);
+	*ret = (struct file_batch){.messages = json_array(), .failed = json_array()};
+	for (size_t i = 0; may_pack && i + PACKED_MIN <= count; i++) {
+		const size_t run = count_packable(paths + i, count - i);
+
+		if (run >= PACKED_MIN)
+			return i == 0 ? send_pack(c, paths, run, params, ret) : send_singly(c, paths, i, params, ret);
+	}
+	return send_singly(c, paths, count, params, ret);
 }

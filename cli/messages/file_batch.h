@@ -19,9 +19,11 @@ struct file_batch {
 };
 
 /* Uploads at least the first of `paths` and offers it with `params`, which has the other parameters of file.send.
+ * With `may_pack`, a run of small files is a batch of its own with one offer, whose ID their entries share.
  * Returns 0, or an exit code after the first error was printed. In both cases, `ret` lists what was offered, and the
  * caller frees its two arrays. */
-int file_batch_send(struct cli *c, char *const *paths, size_t count, json_t *params, struct file_batch *ret);
+int file_batch_send(
+	struct cli *c, char *const *paths, size_t count, json_t *params, bool may_pack, struct file_batch *ret);
 /* Returns the file of an entry of `messages`. */
 const struct file_offer *file_batch_get_offer(const struct file_batch *b, const json_t *message);
 

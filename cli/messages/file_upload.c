@@ -13,6 +13,7 @@
 #include "cli/ui/escape.h"
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
+#include "config/file.h"
 #include "proto/base/text.h"
 #include "proto/base/unicode.h"
 #include "proto/view/file.h"
@@ -184,18 +185,25 @@ static int fill_upload(struct cli *c, struct file_source *s, int *ret_fd)
 	return err;
 }
 
+static void note_changed_name(struct cli *c, const char *path, const struct file_offer *offer)
+{
+	char sent_as[FILE_NAME_MAX + 1];
+
+	if (!text_is_utf8(get_last_component(path)))
+		out_note(c, "the name is not UTF-8, so it is sent as %s", file_offer_inbox_name(offer, sent_as));
+}
+
 static int upload_source(struct cli *c, const char *path, const char *name, struct file_upload *u)
 {
 	const struct file_attributes *a = &u->offer.attributes;
-	char sent_as[FILE_NAME_MAX + 1];
 	struct file_source s;
 	json_t *upload = NULL;
 	int code = open_source(c, path, name, &s), err;
 
 	if (!code)
 		code = rpc_call(c, "file.new", json_pack("{s:I}", "size", (json_int_t)s.offer.size), 0, &upload);
-	if (!code && !name && !text_is_utf8(get_last_component(path)))
-		out_note(c, "the name is not UTF-8, so it is sent as %s", file_offer_inbox_name(&s.offer, sent_as));
+	if (!code && !name)
+		note_changed_name(c, path, &s.offer);
 	s.reserve_max = view_read_upload(upload).reserve_max;
 	err = code ? 0 : fill_upload(c, &s, &u->fd);
 	if (err)
@@ -227,6 +235,82 @@ int file_upload(struct cli *c, const char *path, const char *name, struct file_o
 		*ret_params = json_incref(u.params);
 	}
 	file_upload_deinit(&u);
+	return code;
+}
+
+static int keep_piece(void *content, struct bytes piece)
+{
+	(void)buf_put(content, piece); /* no maximum */
+	return 0;
+}
+
+/* Like file_source_copy(), it reads the file twice. Its size and kind were known before it was opened. */
+static int read_small_file(struct cli *c, const char *path, struct buf *content, struct file_offer *ret)
+{
+	struct file_source s;
+	int code = open_source(c, path, NULL, &s), err = EAGAIN;
+
+	s.on_piece = keep_piece;
+	s.arg = content;
+	if (!code && s.offer.size <= FILE_PACK_BYTES_MAX && s.offer.attributes.kind != FILE_DIRECTORY)
+		err = file_source_hash(&s);
+	*ret = s.offer;
+	s.on_piece = NULL;
+	if (!err)
+		err = file_source_hash(&s);
+	if (!err && !file_hash_eq(&ret->root, &s.offer.root))
+		err = EAGAIN;
+	if (!code && err)
+		code = report_error(c, path, &s, err, CLI_NOINPUT);
+	if (!code)
+		note_changed_name(c, path, ret);
+	close_source(&s);
+	return code;
+}
+
+/* Appends the hash list to `content`, and writes both. Returns 0 or an errno. */
+static int write_upload(struct cli *c, struct buf *content)
+{
+	const size_t size = content->len;
+	const int to = rpc_take_file(c);
+	struct file_hash hash;
+	int err;
+
+	if (to < 0)
+		return EPROTO;
+	for (uint32_t i = 0; i < file_pieces(size); i++) {
+		file_hash_piece(bytes_of(content->data + (size_t)i * FILE_PIECE_BYTES, file_piece_len(size, i)), &hash);
+		(void)buf_put(content, bytes_of(hash.at, sizeof(hash.at)));
+	}
+	err = file_write_all(to, buf_bytes(content));
+	if (err)
+		abandon_upload(c, to);
+	else
+		close(to);
+	return err;
+}
+
+int file_upload_pack(struct cli *c, char *const *paths, size_t count, struct file_offer *ret_files, json_t **ret_params)
+{
+	struct buf content = BUF_INIT, lines = BUF_INIT;
+	json_t *upload = NULL;
+	int code = 0, err;
+
+	for (size_t i = 0; i < count && !code; i++) {
+		code = read_small_file(c, paths[i], &content, &ret_files[i]);
+		file_pack_add(&lines, &ret_files[i]);
+	}
+	if (!code)
+		code = rpc_call(c, "file.new", json_pack("{s:I}", "size", (json_int_t)content.len), 0, &upload);
+	err = code ? 0 : write_upload(c, &content);
+	if (err)
+		code = explain_error(c, "the files", err, CLI_IOERR);
+	if (!code)
+		*ret_params = json_pack("{s:s, s:o, s:s}", "upload", view_read_upload(upload).id, "name",
+			json_sprintf("%zu files", count), "pack", buf_cstr(&lines));
+	json_decref(upload);
+	buf_deinit(&content);
+	buf_deinit(&lines);
 	return code;
 }
 

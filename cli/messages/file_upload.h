@@ -7,7 +7,7 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
-#include "proto/messages/file.h"
+#include "proto/messages/file_pack.h"
 
 #define FILE_UPLOAD_KEEP_MS (10 * 60000) /* for file.send and file.code, which wait for the daemon's disk */
 
@@ -19,6 +19,10 @@ int file_upload_check(struct cli *c, const char *path, const char *name);
 
 /* Copies it to the daemon. `ret_params` are the parameters of file.send or file.code that describe it. */
 int file_upload(struct cli *c, const char *path, const char *name, struct file_offer *ret_offer, json_t **ret_params);
+
+/* Like file_upload(), for `count` small files as one pack. `ret_files` gets an entry for each. */
+int file_upload_pack(
+	struct cli *c, char *const *paths, size_t count, struct file_offer *ret_files, json_t **ret_params);
 
 /* A file that is uploaded several times, because each upload serves one call of file.send. Set `fd` to -1 at first. */
 struct file_upload {

@@ -48,6 +48,7 @@ static void download_free(struct download *c)
 {
 	if (c->fd >= 0)
 		close(c->fd);
+	free(c->pack);
 	free(c->list);
 	free(c->pieces);
 	free(c->checked);
@@ -117,6 +118,8 @@ static void handle_disk_error(struct download *c, int err)
 		postpone(c, why);
 	} else if (err == P2P_ERR_INVALID && is_directory(c)) {
 		download_refuse(c, "the archive contains an entry that is not allowed");
+	} else if (err == P2P_ERR_MISMATCH) {
+		download_refuse(c, "the received data does not match the offer");
 	} else if (err == P2P_ERR_FULL) {
 		postpone(c, "there is not enough disk space for the inbox; free some, or lower file.reserve");
 	} else if (err == P2P_ERR_EXISTS) {
@@ -169,11 +172,12 @@ static void on_confirmed(void *arg, const struct msgdb_result *a)
 	(void)a;
 	if (!finish_job(c))
 		return;
-	file_disk_remove_part(c->part); /* the staging directory has been renamed, so this is quick */
+	if (!c->pack) /* this is quick; the sweep of leftovers removes the staged files of a pack */
+		file_disk_remove_part(c->part);
 	files_forget_offer(f, &c->id);
-	if (c->has_hashes && !is_directory(c))
+	if (c->has_hashes && !is_directory(c) && !c->pack)
 		keep_as_source(c);
-	else /* it was published before a restart, or its pieces are gone with the archive */
+	else /* it was published before a restart, or its pieces are gone with the archive or pack */
 		download_close(c);
 	files_process_offers(f);
 }
@@ -209,7 +213,10 @@ static void report_name(struct download *c)
 	struct buf body = BUF_INIT;
 	int err;
 
-	file_stored_print(&body, &c->id, strrchr(c->final_path, '/') + 1);
+	if (!c->pack)
+		file_stored_print(&body, &c->id, strrchr(c->final_path, '/') + 1);
+	for (size_t i = 0; c->pack && i < c->pack->files.count; i++)
+		file_stored_print(&body, &c->id, c->pack->stored_as[i]);
 	m.body = buf_bytes(&body);
 	c->is_busy = true;
 	c->jobs++;
@@ -228,19 +235,31 @@ static void publish_file(void *arg)
 	struct download *c = arg;
 	const size_t room = sizeof(c->final_path);
 
-	c->err = is_directory(c) ? file_disk_unpack(c->fd, c->part, &c->offer, c->reserve_max, c->final_path, room)
-				 : file_disk_publish(c->fd, c->part, &c->offer, c->final_path, room);
+	if (c->pack)
+		c->err = file_disk_split(c->fd, c->part, c->reserve_max, c->pack);
+	else if (is_directory(c))
+		c->err = file_disk_unpack(c->fd, c->part, &c->offer, c->reserve_max, c->final_path, room);
+	else
+		c->err = file_disk_publish(c->fd, c->part, &c->offer, c->final_path, room);
+}
+
+static void announce_file(const struct download *c, const struct file_offer *file)
+{
+	const struct files_event event = {.kind = FILES_RECEIVED,
+		.id = &c->id,
+		.peer = download_sender(c),
+		.offer = file,
+		.bytes = file->size,
+		.path = c->final_path};
+
+	log_info("MESSAGE", "file_landed", kv_peer("peer_id", download_sender(c)), kv_text("path", c->final_path),
+		kv_int("bytes", (int64_t)file->size));
+	c->f->o.on_news(c->f->o.arg, &event);
 }
 
 static void on_published(void *arg)
 {
 	struct download *c = arg;
-	struct files_event event = {.kind = FILES_RECEIVED,
-		.id = &c->id,
-		.peer = download_sender(c),
-		.offer = &c->offer,
-		.bytes = c->offer.size,
-		.path = c->final_path};
 
 	if (!finish_job(c))
 		return;
@@ -249,9 +268,13 @@ static void on_published(void *arg)
 		handle_disk_error(c, c->err);
 		return;
 	}
-	log_info("MESSAGE", "file_landed", kv_peer("peer_id", download_sender(c)), kv_text("path", c->final_path),
-		kv_int("bytes", (int64_t)c->offer.size));
-	c->f->o.on_news(c->f->o.arg, &event);
+	if (!c->pack)
+		announce_file(c, &c->offer);
+	for (size_t i = 0; c->pack && i < c->pack->files.count; i++) {
+		(void)snprintf(c->final_path, sizeof(c->final_path), "%.*s/%s", (int)(strrchr(c->part, '/') - c->part),
+			c->part, c->pack->stored_as[i]);
+		announce_file(c, &c->pack->files.at[i]);
+	}
 	report_name(c);
 }
 
@@ -341,10 +364,6 @@ static void on_written(void *arg)
 	c->pieces_stored += !w->err;
 	c->new_piece = w->err ? c->new_piece : w->piece + 1;
 	err = handle_write_result(c, w);
-	if (err == P2P_ERR_MISMATCH) {
-		download_refuse(c, "the received data does not match the offer");
-		return;
-	}
 	if (err) {
 		handle_disk_error(c, err);
 		return;
@@ -494,15 +513,19 @@ static void on_open(void *arg)
 }
 
 void download_start(
-	struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer)
+	struct files *f, const struct message *m, const struct file_offer *offer, const struct file_list *files)
 {
 	struct download *c = xcalloc(1, sizeof(*c));
 
 	c->f = f;
-	c->id = *id;
+	c->id = m->id;
 	c->sources[0].c = c;
-	c->sources[0].peer = *from;
+	c->sources[0].peer = m->from;
 	c->offer = *offer;
+	if (offer->is_pack) {
+		c->pack = xmalloc(sizeof(*c->pack));
+		c->pack->files = *files;
+	}
 	c->reserve_max = f->reserve_max;
 	c->fd = -1;
 	c->timer = TIMER(on_retry, c);
@@ -511,7 +534,7 @@ void download_start(
 	c->list = xcalloc(c->count + 1, sizeof(*c->list));
 	c->pieces = xcalloc(c->count + 1, sizeof(*c->pieces));
 	c->checked = xcalloc(c->count + 1, sizeof(*c->checked));
-	files_part_path(f, id, c->part);
+	files_part_path(f, &m->id, c->part);
 	list_append(&f->downloads, &c->node);
 	f->download_count++;
 	start_job(c, open_part_file, on_open);

@@ -36,6 +36,7 @@ struct download {
 	struct files *f;
 	struct message_id id;
 	struct file_offer offer;
+	struct received_pack *pack; /* NULL unless the offer is a pack */
 	char part[FILES_PATH_MAX]; /* the path of the file until it is complete */
 	uint64_t reserve_max;      /* a copy of the setting, for the thread pool */
 	int fd;

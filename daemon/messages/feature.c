@@ -223,6 +223,7 @@ static struct files_opts make_files_opts(struct message_feature *f)
 	return (struct files_opts){.loop = f->node->loop,
 		.swarm = f->node->swarm,
 		.streams = f->node->streams,
+		.identify = f->node->identify,
 		.core = f->node->core,
 		.messenger = f->messenger,
 		.dir = f->node->data_dir,

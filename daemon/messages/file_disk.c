@@ -137,7 +137,8 @@ int file_disk_read(int fd, uint64_t size, uint32_t number, bool is_nonblocking, 
 
 int file_disk_open(const char *path, uint64_t size, uint64_t reserve_max, int *ret_fd, enum file_progress *ret)
 {
-	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0640), err = fd < 0 ? file_disk_error() : 0;
+	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, FILE_DISK_MODE),
+	    err = fd < 0 ? file_disk_error() : 0;
 	struct stat st = {0};
 
 	if (!err && fstat(fd, &st) != 0)
@@ -243,11 +244,14 @@ int file_disk_set_attributes(int fd, const struct file_attributes *a)
 	return a->has_mtime && futimens(fd, times) != 0 ? file_disk_error() : 0;
 }
 
-/* A file gets no more than it was created with. Only those who may read it may execute it. */
-static int set_file_attributes(int fd, const struct stat *st, struct file_attributes a)
+int file_disk_limit_attributes(int fd, struct file_attributes a)
 {
-	const unsigned most = (st->st_mode & 0666) | (st->st_mode & 0444) >> 2;
+	struct stat st;
+	unsigned most;
 
+	if (fstat(fd, &st) != 0)
+		return P2P_ERR_IO;
+	most = (st.st_mode & 0666) | (st.st_mode & 0444) >> 2;
 	a.mode = most & (a.mode ? a.mode : file_limit_mode(a.kind, 0777));
 	return file_disk_set_attributes(fd, &a);
 }
@@ -264,8 +268,16 @@ static void find_link(int dir, const struct stat *file, const char *name, char r
 	(void)file_copy_name(name, 1, ret_name);
 }
 
-static int add_link(int dir, const char *path, const char *name, char ret_name[FILE_STORED_MAX + 1])
+int file_disk_link(int dir, const char *path, const char *name, char ret_name[FILE_STORED_MAX + 1])
 {
+	struct stat st;
+
+	if (lstat(path, &st) != 0)
+		return file_disk_error();
+	if (st.st_nlink > 1) {
+		find_link(dir, &st, name, ret_name);
+		return 0;
+	}
 	for (unsigned i = 1; i <= FILE_COPIES_MAX; i++) {
 		if (linkat(AT_FDCWD, path, dir, file_copy_name(name, i, ret_name), 0) == 0)
 			return 0;
@@ -288,13 +300,13 @@ int file_disk_publish(int fd, const char *path, const struct file_offer *offer, 
 		return file_disk_error();
 	if (fstat(fd, &st) != 0) {
 		err = P2P_ERR_IO;
-	} else if (st.st_nlink > 1) {
-		find_link(dir, &st, offer->name, name);
-	} else {
-		err = set_file_attributes(fd, &st, offer->attributes);
-		if (!err)
-			err = fsync(fd) != 0 ? P2P_ERR_IO : add_link(dir, path, offer->name, name);
+	} else if (st.st_nlink <= 1) {
+		err = file_disk_limit_attributes(fd, offer->attributes);
+		if (!err && fsync(fd) != 0)
+			err = P2P_ERR_IO;
 	}
+	if (!err)
+		err = file_disk_link(dir, path, offer->name, name);
 	if (!err && fsync(dir) != 0)
 		err = P2P_ERR_IO;
 	close(dir);

@@ -4,7 +4,9 @@
 #ifndef P2POS_MESSAGES_FILE_DISK_H
 #define P2POS_MESSAGES_FILE_DISK_H
 
-#include "proto/messages/file.h"
+#include "proto/messages/file_pack.h"
+
+#define FILE_DISK_MODE 0640 /* with which a received file is created */
 
 /* ---- spooled files: the content, followed by the hash list ---- */
 
@@ -51,10 +53,20 @@ int file_disk_publish(int fd, const char *path, const struct file_offer *offer, 
  * archive is malformed or has an entry that is not allowed. */
 int file_disk_unpack(
 	int fd, const char *path, const struct file_offer *offer, uint64_t reserve_max, char *ret_path, size_t room);
-/* Removes the part file `path`, and what file_disk_unpack() has left beside it. */
+/* Removes the part file `path`, and what file_disk_unpack() or file_disk_split() has left beside it. */
 void file_disk_remove_part(const char *path);
 
-/* For file_unpack.c and spool.c. */
+/* ---- packs (file_split.c) ---- */
+
+struct received_pack {
+	struct file_list files;
+	char stored_as[FILE_PACK_FILES_MAX][FILE_STORED_MAX + 1];
+};
+
+/* Like file_disk_publish() for each file, and sets `stored_as`. P2P_ERR_MISMATCH if the list does not describe them. */
+int file_disk_split(int fd, const char *path, uint64_t reserve_max, struct received_pack *pack);
+
+/* For file_unpack.c, file_split.c and spool.c. */
 int file_disk_error(void); /* translates errno */
 int file_disk_read_at(int fd, uint8_t *to, size_t len, uint64_t from);
 int file_disk_write_at(int fd, struct bytes what, uint64_t at);
@@ -62,5 +74,9 @@ int file_disk_write_at(int fd, struct bytes what, uint64_t at);
 int file_disk_check_room(int fd, uint64_t size, uint64_t reserve_max);
 /* Sets the modification time and the mode, where they are known. */
 int file_disk_set_attributes(int fd, const struct file_attributes *a);
+/* The same, but a file gets no more than it was created with. Only those who may read it may execute it. */
+int file_disk_limit_attributes(int fd, struct file_attributes a);
+/* Links `path` into `dir` as a free copy of `name`. If it has a second link already, this only finds that name. */
+int file_disk_link(int dir, const char *path, const char *name, char ret_name[FILE_STORED_MAX + 1]);
 
 #endif

@@ -297,9 +297,10 @@ static void expire_offer(struct files *f, const struct message *m, const struct 
 }
 
 /* A later scan starts an offer that must wait. */
-static void schedule_download(struct files *f, const struct message *m, const struct file_offer *offer)
+static void schedule_download(
+	struct files *f, const struct message *m, const struct file_offer *offer, const struct file_list *files)
 {
-	const struct message_id *first = file_order_add(&f->order, m, offer);
+	const struct message_id *first = file_order_add(&f->order, m, files);
 
 	if (download_exists(f, &m->id))
 		return;
@@ -310,7 +311,7 @@ static void schedule_download(struct files *f, const struct message *m, const st
 	else if (!swarm_find(f->o.swarm, &m->from) && !peer_id_eq(&m->from, swarm_self(f->o.swarm)))
 		f->o.on_wanted(f->o.arg, &m->from);
 	else
-		download_start(f, &m->id, &m->from, offer);
+		download_start(f, m, offer, files);
 }
 
 static void process_offer(struct files *f, const struct message *m)
@@ -318,7 +319,8 @@ static void process_offer(struct files *f, const struct message *m)
 	struct file_offer offer = {.name = "?"};
 	const bool is_ours = peer_id_eq(&m->from, swarm_self(f->o.swarm)); /* to @all */
 	const bool is_accepted = is_ours || find_accepted(f, &m->id) < f->accepted_count || download_exists(f, &m->id);
-	const bool is_bad = !m->is_reply && file_offer_read(m, &offer);
+	struct file_list files;
+	const bool is_bad = m->is_reply || file_offer_read(m, &offer) || file_offer_list(m, &files);
 
 	if (m->is_reply)
 		handle_reply(f, m);
@@ -334,7 +336,7 @@ static void process_offer(struct files *f, const struct message *m)
 	else if (needs_approval(f, &m->from) && !is_accepted)
 		return;
 	else
-		schedule_download(f, m, &offer);
+		schedule_download(f, m, &offer, &files);
 }
 
 static void find_offers(struct files *f, int64_t after);
@@ -435,6 +437,10 @@ void files_configure(struct files *f, enum file_accept accept, const char *inbox
 {
 	f->reserve_max = (uint64_t)reserve_mib << 20;
 	f->accept = accept;
+	/* A user who approves files decides about each one. */
+	if (streams_tell(
+		    f->o.streams, PROTOCOL_FILE_PACKS, accept == FILE_ACCEPT_MEMBERS || accept == FILE_ACCEPT_CONTACTS))
+		identify_push_all(f->o.identify);
 	(void)snprintf(
 		f->inbox, sizeof(f->inbox), "%s%s%s", *inbox == '/' ? "" : f->o.dir, *inbox == '/' ? "" : "/", inbox);
 	if (!msgdb_exists(messenger_db(f->o.messenger)))
@@ -490,6 +496,7 @@ struct files *files_new(const struct files_opts *o)
 	list_init(&f->uploaders);
 	codes_open(f);
 	(void)streams_serve(o->streams, PROTOCOL_FILE, uploader_accept_stream, f);
+	(void)streams_serve(o->streams, PROTOCOL_FILE_PACKS, uploader_accept_stream, f);
 	if (msgdb_exists(messenger_db(o->messenger))) { /* in order, so this precedes the first offers */
 		f->jobs++;
 		msgdb_list_records(messenger_db(o->messenger), MSGDB_RECORD_FILE, on_accepted, f);

@@ -11,6 +11,7 @@
 
 #include "config/config.h"
 #include "daemon/messages/messenger.h"
+#include "daemon/net/identify.h"
 #include "proto/messages/file_code.h"
 
 #define FILES_DOWNLOADS_MAX 4                    /* at once; further offers wait */
@@ -45,6 +46,7 @@ struct files_opts {
 	struct loop *loop; /* all pointers are borrowed and must outlive `struct files` */
 	struct swarm *swarm;
 	struct streams *streams;
+	struct identify_service *identify;
 	const struct core *core;
 	struct messenger *messenger;
 	const char *dir; /* the data directory */

@@ -104,7 +104,7 @@ void leftovers_start_sweep(void *arg, mono_t now); /* the callback of `inbox_tim
 
 /* download.c */
 void download_start(
-	struct files *f, const struct message_id *id, const struct peer_id *from, const struct file_offer *offer);
+	struct files *f, const struct message *m, const struct file_offer *offer, const struct file_list *files);
 bool download_exists(const struct files *f, const struct message_id *id);
 uint64_t download_get_progress(const struct files *f, const struct message_id *id);
 /* Cancels a download without notifying the sender. Returns false if there is none. */

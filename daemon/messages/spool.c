@@ -220,7 +220,7 @@ static void mark_offer(struct sweep *w, const struct msgdb_row *row)
 	struct file_offer offer;
 	struct message m;
 
-	if (!row->is_out || message_parse(row->raw, &m) || m.is_reply || file_offer_parse(m.body, &offer))
+	if (!row->is_out || message_parse(row->raw, &m) || m.is_reply || file_offer_read(&m, &offer))
 		return;
 	if (row->state != MSGDB_READ && row->why != MESSAGE_CANCELLED)
 		(void)mark_file(w, &offer.root, false);

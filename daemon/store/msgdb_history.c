@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "daemon/store/msgdb_private.h"
+#include "proto/messages/file_pack.h"
 
 #define ROW_BYTES       "320"               /* of the other columns and the indexes, rounded up */
 #define BATCH_BYTES     ((int64_t)16 << 20) /* read or deleted in one transaction */
@@ -134,16 +135,18 @@ static bool hides_older_file(struct msgdb_conn *db, sqlite3_stmt *row, int64_t n
 {
 	sqlite3_stmt *st = msgdb_get_statement(db, MSGDB_SQL_OLDER_FILE);
 	char name[FILE_NAME_MAX + 1];
-	struct file_offer offer;
+	struct file_list files;
 	struct message m;
 	bool exists = false;
 
-	if (!parse_column(row, CANDIDATE_RECENT_FILE, &m) || file_offer_read(&m, &offer))
+	if (!parse_column(row, CANDIDATE_RECENT_FILE, &m) || file_offer_list(&m, &files))
 		return false;
+	if (files.count > 1) /* a lookup for each name would hold up the database */
+		return true;
 	b->rows += LOOKUP_ROWS;
 	(void)sqlite3_bind_int64(st, 1, sqlite3_column_int64(row, CANDIDATE_NUMBER));
 	(void)sqlite3_bind_int64(st, 2, now_ms - MSGDB_HISTORY_MS);
-	msgdb_bind_bytes(st, 3, bytes_str(file_offer_inbox_name(&offer, name)));
+	msgdb_bind_bytes(st, 3, bytes_str(file_offer_inbox_name(files.at, name)));
 	return msgdb_has_row(st, &exists) != SQLITE_OK || exists;
 }
 

@@ -93,7 +93,7 @@ and so is the response. The message formats are in _docs/internals/p2pos.md_ in 
 */p2pos/ask/1.0.0*
 	Carries a JSON-RPC request from the web UI. Requires a valid admin proof.
 
-*/p2pos/message/1.0.0*, */p2pos/file/1.0.0*
+*/p2pos/message/1.0.0*, */p2pos/file/1.0.0*, */p2pos/file-packs/1.0.0*
 	Transfer messages and files. Both use protobuf.
 
 */p2pos/message-summary/1.0.0*

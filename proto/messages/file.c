@@ -128,6 +128,7 @@ int file_offer_parse(struct bytes text, struct file_offer *ret)
 		return P2P_ERR_INVALID;
 	(void)text_copy(ret->name, sizeof(ret->name), text); /* a safe name always fits */
 	ret->attributes = (struct file_attributes){0};
+	ret->is_pack = false;
 	return 0;
 }
 
@@ -194,8 +195,12 @@ bool file_name_fits_kind(const char *name, enum file_kind kind)
 
 int file_offer_read(const struct message *m, struct file_offer *ret)
 {
-	if (file_offer_parse(m->body, ret))
+	struct bytes rest = m->body;
+	const struct bytes first = scan_until(&rest, '\n');
+
+	if (file_offer_parse(first, ret))
 		return P2P_ERR_INVALID;
+	ret->is_pack = first.len < m->body.len;
 	file_attributes_parse(m->type, &ret->attributes);
 	return file_name_fits_kind(ret->name, ret->attributes.kind) ? 0 : P2P_ERR_INVALID;
 }
@@ -251,7 +256,7 @@ void file_stored_print(struct buf *out, const struct message_id *offer, const ch
 {
 	char id[MESSAGE_ID_TEXT_SIZE];
 
-	(void)buf_printf(out, "%s %s", message_id_text(offer, id), name);
+	(void)buf_printf(out, "%s%s %s", out->len ? "\n" : "", message_id_text(offer, id), name);
 }
 
 int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct bytes *ret_name)

@@ -47,6 +47,7 @@ struct file_offer {
 	uint64_t size;
 	struct file_hash root;
 	struct file_attributes attributes;
+	bool is_pack; /* see file_pack.h */
 };
 
 /* Return the number of pieces of a file, and the length of one piece. */
@@ -104,8 +105,8 @@ char *file_copy_name(const char *name, unsigned number, char to[FILE_STORED_MAX 
 #define FILE_CANDIDATES_MAX (2 * FILE_COPIES_MAX)
 char *file_candidate_name(const char *name, unsigned index, char to[FILE_STORED_MAX + 1]);
 
-/* The body of a FILE_STORED_TOPIC message, "OFFER-ID NAME". Parsing returns 0 or P2P_ERR_INVALID; `ret_name` borrows
- * from `body`. */
+/* A line of a FILE_STORED_TOPIC message, "OFFER-ID NAME", which has one for each file of the offer. Parsing returns 0
+ * or P2P_ERR_INVALID; `ret_name` borrows from `body`. */
 void file_stored_print(struct buf *out, const struct message_id *offer, const char *name);
 int file_stored_parse(struct bytes body, struct message_id *ret_offer, struct bytes *ret_name);
 

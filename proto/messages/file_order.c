@@ -17,7 +17,7 @@ struct file_order_entry {
 	UT_hash_handle hh;
 };
 
-const struct message_id *file_order_add(struct file_order *o, const struct message *m, const struct file_offer *offer)
+static const struct message_id *add_name(struct file_order *o, const struct message *m, const struct file_offer *offer)
 {
 	struct file_order_entry *e = xcalloc(1, sizeof(*e)), *first;
 
@@ -31,6 +31,19 @@ const struct message_id *file_order_add(struct file_order *o, const struct messa
 	}
 	HASH_ADD(hh, o->table, key, sizeof(e->key), e);
 	return NULL;
+}
+
+const struct message_id *file_order_add(struct file_order *o, const struct message *m, const struct file_list *files)
+{
+	const struct message_id *ret = NULL;
+
+	for (size_t i = 0; i < files->count; i++) {
+		const struct message_id *first = add_name(o, m, &files->at[i]);
+
+		if (!ret && first && !message_id_eq(first, &m->id))
+			ret = first;
+	}
+	return ret;
 }
 
 void file_order_clear(struct file_order *o)

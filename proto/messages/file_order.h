@@ -7,7 +7,7 @@
 #ifndef P2POS_MESSAGES_FILE_ORDER_H
 #define P2POS_MESSAGES_FILE_ORDER_H
 
-#include "proto/messages/file.h"
+#include "proto/messages/file_pack.h"
 
 /* Zero is an empty table. */
 struct file_order {
@@ -16,7 +16,7 @@ struct file_order {
 
 /* Call it for the offers in the order of their arrival. Returns the ID of the offer for which `m` must wait, or NULL.
  * The ID is valid until file_order_clear(). */
-const struct message_id *file_order_add(struct file_order *o, const struct message *m, const struct file_offer *offer);
+const struct message_id *file_order_add(struct file_order *o, const struct message *m, const struct file_list *files);
 void file_order_clear(struct file_order *o);
 
 #endif

@@ -6,6 +6,7 @@
 #include "proto/base/err.h"
 #include "proto/base/number.h"
 #include "proto/base/text.h"
+#include "proto/messages/file_pack.h"
 #include "proto/messages/scan.h"
 
 #define BACKOFF_MS_MIN   1000
@@ -160,12 +161,25 @@ static bool matches(const struct command_file *f, const struct file_offer *o)
 	return strcmp(file_offer_inbox_name(o, name), file_offer_inbox_name(&f->offer, wanted)) == 0;
 }
 
+static bool find_match(const struct command_file *f, const struct message *offer, struct file_offer *ret)
+{
+	struct file_list files;
+
+	(void)file_offer_list(offer, &files); /* an invalid offer has none */
+	for (size_t i = 0; i < files.count; i++)
+		if (matches(f, &files.at[i])) {
+			*ret = files.at[i];
+			return true;
+		}
+	return false;
+}
+
 bool command_file_consider(struct command_file *f, const struct message *offer, bool is_earlier, bool is_pending)
 {
 	const bool is_from_sender = peer_id_eq(&offer->from, &f->sender);
 	struct file_offer o;
 
-	if (offer->is_reply || file_offer_read(offer, &o) || !matches(f, &o))
+	if (offer->is_reply || !find_match(f, offer, &o))
 		return false;
 	if (f->is_found && f->is_earlier) {
 		f->is_ambiguous = !peer_id_eq(&offer->from, &f->offered_by);

@@ -16,4 +16,14 @@ static inline bool scan_text(struct bytes *in, const char *text)
 	return true;
 }
 
+/* Returns the text before the first `end`, or all of it, and advances `in` past both. */
+static inline struct bytes scan_until(struct bytes *in, char end)
+{
+	const uint8_t *found = in->len ? memchr(in->at, end, in->len) : NULL;
+	const struct bytes head = found ? bytes_head(*in, (size_t)(found - in->at)) : *in;
+
+	*in = bytes_from(*in, head.len + (found != NULL));
+	return head;
+}
+
 #endif

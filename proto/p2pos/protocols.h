@@ -34,5 +34,6 @@
 #define PROTOCOL_MESSAGE_SUMMARY  "/p2pos/message-summary/1.0.0"
 #define PROTOCOL_CONTACT          "/p2pos/contact/1.0.0"
 #define PROTOCOL_FILE             "/p2pos/file/1.0.0"
+#define PROTOCOL_FILE_PACKS       "/p2pos/file-packs/1.0.0" /* only announced: this node takes packs from members */
 
 #endif

@@ -45,7 +45,9 @@
 #define RPC_NODE_METHODS(X)                                                                        \
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \
 		(P(version, TEXT, MAY, "the client's version, to find outdated supervisors")          \
-		 P(user, TEXT, MAY, "from root only: the user behind sudo, who is then the author of operations")), ()) \
+		 P(user, TEXT, MAY, "from root only: the user behind sudo, who is then the author of operations") \
+		 P(script, UINT, MAY, "the process ID of the script that runs this client; its drain lasts while it runs") \
+		 P(process, UINT, MAY, "the process ID that the script has given to this client")), ()) \
 	X(RPC_LIST, "rpc.list", READER, "List all methods", (), ())                                \
 	X(RPC_DESCRIBE, "rpc.describe", READER, "Describe a method: its role, parameters, result and errors", \
 		(P(method, TEXT, MUST, "the method name")),                                        \
@@ -491,6 +493,7 @@
 		 P(mtime_s, UINT, MAY, "modification time in seconds since 1970")                  \
 		 P(mtime_ns, UINT, MAY, "nanoseconds to add to mtime_s, up to 999999999")          \
 		 P(mode, UINT, MAY, "permission bits of the source, which no copy exceeds")        \
+		 P(pack, TEXT, MAY, "if the upload joins several files, a line for each (files.proto)") \
 		 P(life_s, UINT, MAY, "time until the offer expires, 60 to 2592000; default: 604800")), (E(STORAGE) E(QUEUE_FULL) E(NOT_FOUND))) \
 	X(FILE_CODE, "file.code", ADMIN, "Create a code with which another node can download an uploaded file", \
 		(P(upload, TEXT, MUST, "the upload ID from file.new")                              \

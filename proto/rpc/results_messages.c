@@ -50,6 +50,7 @@ TYPE(Transfer, "")
 	FIELD(stored_as, text|null, "the name in the recipient's inbox, if known")
 	FIELD(root, text, "the hash of the content")
 	OPTIONAL(stalled, text, "why the download has failed for now; on the sender, the first cause that was reported")
+	OPTIONAL(pack, bool, "the offer has several files; `file.list` has an entry for each, also beyond `limit`")
 
 TYPE(ListedMessage, "")
 	INCLUDE(MessageHeader)
@@ -88,6 +89,7 @@ TYPE(Receiver, "")
 	FIELD(online, bool, "")
 	FIELD(participant, bool, "")
 	FIELD(messaging_off, bool, "it is connected and does not offer the message protocol")
+	ADDED(takes_packs, bool, "it is a connected member that accepts `pack` of `file.send`")
 
 RESULT(msg.receivers, "")
 	FIELD(from, Id, "")
@@ -321,6 +323,7 @@ TYPE(Download, "The event `file.done` follows.")
 	FIELD(name, text, "")
 	FIELD(size, uint, "")
 	FIELD(reached, bool, "")
+	OPTIONAL(files, uint, "if the offer has several files; each has its own event")
 
 RESULT_IS(file.get, Download, "")
 

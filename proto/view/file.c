@@ -20,6 +20,7 @@ struct view_file view_read_file(const json_t *message)
 		.reason = read_text(&r, "reason"),
 		.stored_as = view_read_text(&r, "stored_as", VIEW_OPTIONAL),
 		.stalled = view_read_text(&r, "stalled", VIEW_OPTIONAL),
+		.is_pack = view_read_flag(&r, "pack", VIEW_OPTIONAL),
 		.size = (uint64_t)view_read_number(&r, "size", VIEW_REQUIRED)};
 }
 
@@ -43,6 +44,7 @@ struct view_download view_read_download(const json_t *object)
 		.path = view_read_text(&r, "path", VIEW_OPTIONAL),
 		.size = (uint64_t)view_read_number(&r, "size", VIEW_OPTIONAL),
 		.bytes = (uint64_t)view_read_number(&r, "bytes", VIEW_OPTIONAL),
+		.files = view_read_number(&r, "files", VIEW_OPTIONAL),
 		.is_reached = view_read_flag(&r, "reached", VIEW_OPTIONAL),
 		.is_done = view_is_same(read_text(&r, "type"), "file.done")};
 }

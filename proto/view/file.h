@@ -14,6 +14,7 @@ struct view_file {
 	const char *name, *kind, *root, *state, *reason;
 	const char *stored_as, *stalled; /* may be NULL */
 	uint64_t size;
+	bool is_pack;
 };
 
 struct view_file view_read_file(const json_t *message);
@@ -31,6 +32,7 @@ struct view_download {
 	const char *id, *name, *reason;
 	const char *path; /* NULL unless the file has arrived */
 	uint64_t size, bytes;
+	int64_t files; /* of a pack; otherwise 0 */
 	bool is_reached, is_done;
 };
 

@@ -82,6 +82,7 @@ struct view_recipient view_read_recipient(const json_t *entry)
 		.is_online = view_read_flag(&r, "online", VIEW_OPTIONAL),
 		.is_participant = view_read_flag(&r, "participant", VIEW_OPTIONAL),
 		.has_messaging_off = view_read_flag(&r, "messaging_off", VIEW_OPTIONAL),
+		.takes_packs = view_read_flag(&r, "takes_packs", VIEW_OPTIONAL),
 		.is_unreached = json_is_false(json_object_get(entry, "reached")),
 		.is_identifying = view_read_flag(&r, "identifying", VIEW_OPTIONAL)};
 }

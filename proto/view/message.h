@@ -91,7 +91,7 @@ int view_decode_receivers(const json_t *reply, struct view_receivers *ret, struc
 /* An entry of msg.receivers or msg.queue. */
 struct view_recipient {
 	const char *id; /* empty if there is none */
-	bool is_online, is_participant, has_messaging_off, is_unreached, is_identifying;
+	bool is_online, is_participant, has_messaging_off, is_unreached, is_identifying, takes_packs;
 };
 
 struct view_recipient view_read_recipient(const json_t *entry);

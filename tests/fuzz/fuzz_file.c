@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The first byte selects a file offer, a request, a response or a transfer code. Whatever parses must round-trip. The
- * rest of the input is also parsed as attributes, a stored name, a report and an archive header. */
+ * rest of the input is also parsed as attributes, a stored name, a report, an archive header and a pack. */
 #include "proto/messages/archive.h"
 #include "proto/messages/file_code.h"
+#include "proto/messages/file_pack.h"
 #include "proto/messages/outcome.h"
 #include "tests/fuzz/check.h"
 
@@ -18,6 +19,18 @@ static void check_offer(struct bytes in, struct buf *out)
 	CHECK(file_offer_print(out, &o) == 0 && out->len <= FILE_OFFER_MAX);
 	CHECK(file_offer_parse(buf_bytes(out), &again) == 0);
 	CHECK(again.size == o.size && file_hash_eq(&again.root, &o.root) && strcmp(again.name, o.name) == 0);
+}
+
+static void check_pack(struct bytes in)
+{
+	struct file_list files;
+
+	if (file_offer_list(&(struct message){.body = in}, &files))
+		return;
+	CHECK(files.count > 0 && files.count <= FILE_PACK_FILES_MAX);
+	for (size_t i = 0; i < files.count; i++)
+		CHECK(file_name_is_safe(bytes_str(files.at[i].name)) &&
+			(files.count == 1 || files.at[i].size <= FILE_PACK_BYTES_MAX));
 }
 
 static void check_want(struct bytes in, struct buf *out)
@@ -106,6 +119,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	checks[data[0] % 4](bytes_of(data + 1, size - 1), &out);
 	check_reports(bytes_of(data + 1, size - 1), &out);
 	check_archive(bytes_of(data + 1, size - 1));
+	check_pack(bytes_of(data + 1, size - 1));
 	if (size >= sizeof(kept)) {
 		memcpy(&kept, data, sizeof(kept));
 		if (file_size_from_spooled(kept, &kept) == 0)

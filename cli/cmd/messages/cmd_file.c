@@ -14,6 +14,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "proto/messages/outcome.h"
+#include "proto/messages/scan.h"
 #include "proto/view/file.h"
 #include "proto/view/peer.h"
 
@@ -98,35 +99,47 @@ static json_t *find_outstanding(const struct transfer *s, const char *key, const
 	return NULL;
 }
 
-/* Finds the outstanding offer that a report of `peer` refers to. */
-static json_t *find_reported(const struct transfer *s, const struct message_id *offer, const char *peer)
+static bool is_open_offer(const json_t *m, const char *id, const char *peer)
 {
-	char id[MESSAGE_ID_TEXT_SIZE];
-	json_t *m = find_outstanding(s, "id", message_id_text(offer, id));
-
-	return m && view_is_same(view_read_peer(m).id, peer) ? m : NULL;
+	return is_outstanding(m) && view_is_same(out_text(m, "id"), id) && view_is_same(view_read_peer(m).id, peer);
 }
 
-static void handle_refusal(struct transfer *s, json_t *m, const char *id)
+/* The files of a pack share their offer. */
+static void finish_offer(struct transfer *s, const char *id, const char *peer, const char *state, const char *reason)
+{
+	json_t *m;
+	size_t i;
+
+	json_array_foreach (s->sent.messages, i, m)
+		if (is_open_offer(m, id, peer))
+			finish_recipient(s, m, state, reason);
+}
+
+static void handle_refusal(struct transfer *s, const struct view_delivery_event *e)
 {
 	struct buf body = BUF_INIT;
 
-	if (msg_fetch_body(s->c, id, &body))
-		finish_recipient(s, m, "refused", buf_cstr(&body));
+	if (msg_fetch_body(s->c, e->id, &body))
+		finish_offer(s, e->in_reply_to, e->peer_id, "refused", buf_cstr(&body));
 	buf_deinit(&body);
 }
 
-static void handle_stored_name(struct transfer *s, const struct view_delivery_event *e)
+static void handle_stored_names(struct transfer *s, const struct view_delivery_event *e)
 {
+	char id[MESSAGE_ID_TEXT_SIZE];
 	struct buf body = BUF_INIT;
+	struct bytes name, lines = msg_fetch_body(s->c, e->id, &body) ? buf_bytes(&body) : BYTES_NONE;
 	struct message_id offer;
-	struct bytes name;
-	json_t *m = NULL;
+	json_t *m;
 
-	if (msg_fetch_body(s->c, e->id, &body) && file_stored_parse(buf_bytes(&body), &offer, &name) == 0)
-		m = find_reported(s, &offer, e->peer_id);
-	if (m)
-		json_object_set_new(m, "stored_as", json_stringn((const char *)name.at, name.len));
+	for (size_t i = 0; file_stored_parse(scan_until(&lines, '\n'), &offer, &name) == 0;) {
+		(void)message_id_text(&offer, id);
+		do
+			m = json_array_get(s->sent.messages, i++);
+		while (m && !is_open_offer(m, id, e->peer_id));
+		if (m)
+			json_object_set_new(m, "stored_as", json_stringn((const char *)name.at, name.len));
+	}
 	buf_deinit(&body);
 }
 
@@ -134,15 +147,13 @@ static void handle_stored_name(struct transfer *s, const struct view_delivery_ev
 static void handle_obstacle(struct transfer *s, const struct view_delivery_event *e)
 {
 	struct buf body = BUF_INIT, why = BUF_INIT;
+	char id[MESSAGE_ID_TEXT_SIZE];
 	struct outcome o;
-	json_t *m = NULL;
 
-	if (msg_fetch_body(s->c, e->id, &body) && outcome_parse(buf_bytes(&body), &o) == 0)
-		m = find_reported(s, &o.id, e->peer_id);
-	if (m) {
+	if (msg_fetch_body(s->c, e->id, &body) && outcome_parse(buf_bytes(&body), &o) == 0) {
 		(void)buf_put_str(&why, "not received yet; it tries again until the offer expires: ");
 		escape_text(&why, o.output, false);
-		finish_recipient(s, m, "delivered", buf_cstr(&why));
+		finish_offer(s, message_id_text(&o.id, id), e->peer_id, "delivered", buf_cstr(&why));
 	}
 	buf_deinit(&body);
 	buf_deinit(&why);
@@ -165,7 +176,6 @@ static void handle_event(struct transfer *s, const json_t *event)
 	struct view_delivery_event e;
 	struct view_error error;
 	bool is_reply;
-	json_t *m;
 
 	if (view_decode_delivery_event(event, &e, &error) || !find_outstanding(s, "peer_id", e.peer_id))
 		return;
@@ -173,18 +183,17 @@ static void handle_event(struct transfer *s, const json_t *event)
 	if (view_is_same(e.type, "file.progress"))
 		handle_progress(s, view_read_progress(event));
 	if (is_reply && view_is_same(e.topic, FILE_STORED_TOPIC))
-		handle_stored_name(s, &e);
+		handle_stored_names(s, &e);
 	if (is_reply && view_is_same(e.topic, OUTCOME_TOPIC))
 		handle_obstacle(s, &e);
-	m = find_outstanding(s, "id", is_reply ? e.in_reply_to : e.id);
-	if (!m)
+	if (!find_outstanding(s, "id", is_reply ? e.in_reply_to : e.id))
 		return;
 	if (is_reply)
-		handle_refusal(s, m, e.id);
+		handle_refusal(s, &e);
 	else if (view_is_same(e.type, "msg.read"))
-		finish_recipient(s, m, "read", NULL);
+		finish_offer(s, e.id, e.peer_id, "read", NULL);
 	else if (view_is_same(e.type, "msg.dead"))
-		finish_recipient(s, m, "dead", e.reason);
+		finish_offer(s, e.id, e.peer_id, "dead", e.reason);
 }
 
 static void finish_unreachable(struct transfer *s, json_t *m, const json_t *queue)
@@ -352,7 +361,7 @@ static bool names_group(const json_t *to)
 
 /* Resolves the receivers before the upload, which may read gigabytes. With several paths, it replaces `to` with their
  * IDs, because a selector such as @online may match other nodes for each path. An offer to a group must name it. */
-static int resolve_receivers(struct cli *c, json_t *to)
+static int resolve_receivers(struct cli *c, json_t *to, bool *ret_may_pack)
 {
 	struct view_receivers receivers = {0};
 	struct view_error error;
@@ -361,11 +370,15 @@ static int resolve_receivers(struct cli *c, json_t *to)
 
 	if (!code && view_decode_receivers(r, &receivers, &error))
 		code = reply_fail(c, "msg.receivers", &error);
-	if (!code && count_paths(c) > 1 && !names_group(to)) {
+	*ret_may_pack = !code && count_paths(c) > 1 && !names_group(to);
+	if (*ret_may_pack) {
 		json_array_clear(to);
-		for (size_t i = 0; i < json_array_size(receivers.peers); i++)
-			json_array_append_new(
-				to, json_string(view_read_recipient(json_array_get(receivers.peers, i)).id));
+		for (size_t i = 0; i < json_array_size(receivers.peers); i++) {
+			const struct view_recipient peer = view_read_recipient(json_array_get(receivers.peers, i));
+
+			json_array_append_new(to, json_string(peer.id));
+			*ret_may_pack &= peer.takes_packs;
+		}
 	}
 	json_decref(r);
 	if (code && count_paths(c) < c->argc && access(c->argv[count_paths(c)], F_OK) == 0)
@@ -397,7 +410,16 @@ static int create_download_code(struct cli *c, int64_t life_ms)
 	return code ? code : out_result(c, r, CLI_OK, print_code);
 }
 
-static int send_paths(struct cli *c, json_t *to, int64_t life_ms)
+static void note_unsent(struct cli *c, const char *first, size_t count)
+{
+	struct buf path = BUF_INIT;
+
+	escape_text(&path, bytes_str(first), false);
+	out_note(c, "%zu of the paths were not sent, starting with %s", count, buf_cstr(&path));
+	buf_deinit(&path);
+}
+
+static int send_paths(struct cli *c, json_t *to, bool may_pack, int64_t life_ms)
 {
 	const bool waits = !cli_given(c, "no-wait");
 	const size_t count = (size_t)count_paths(c);
@@ -405,15 +427,16 @@ static int send_paths(struct cli *c, json_t *to, int64_t life_ms)
 	json_t *params = json_pack("{s:O, s:I}", "to", to, "life_s", (json_int_t)(life_ms / 1000));
 	struct cli events = *c;
 	bool has_failed = false;
+	size_t done = 0;
 	int code;
 
 	events.client = NULL;
 	code = waits ? subscribe(c, &events) : 0;
-	for (size_t done = 0; done < count && !code;) {
+	while (done < count && !code) {
 		struct transfer s = {.c = c, .events = &events, .is_one_of_several = count > 1};
 		int outcome = CLI_OK;
 
-		code = file_batch_send(c, c->argv + done, count - done, params, &s.sent);
+		code = file_batch_send(c, c->argv + done, count - done, params, may_pack, &s.sent);
 		/* The files before one that has failed are still reported, unless an error object was printed. */
 		if (waits && (!code || !c->json))
 			outcome = wait_for_recipients(&s);
@@ -426,6 +449,8 @@ static int send_paths(struct cli *c, json_t *to, int64_t life_ms)
 		json_decref(s.sent.messages);
 		json_decref(s.sent.failed);
 	}
+	if (done > 0 && done < count)
+		note_unsent(c, c->argv[done], count - done);
 	rpc_close(&events);
 	json_decref(params);
 	if (!code)
@@ -439,6 +464,7 @@ int cmd_file_send(struct cli *c)
 	const char *life = cli_value(c, "ttl");
 	const bool by_code = cli_given(c, "code");
 	int64_t life_ms = 0;
+	bool may_pack;
 	int code = 0;
 	json_t *to;
 
@@ -459,9 +485,9 @@ int cmd_file_send(struct cli *c)
 	if (code || by_code)
 		return code ? code : create_download_code(c, life_ms);
 	to = list_receivers(c);
-	code = resolve_receivers(c, to);
+	code = resolve_receivers(c, to, &may_pack);
 	if (!code)
-		code = send_paths(c, to, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
+		code = send_paths(c, to, may_pack, life_ms ? life_ms : MESSAGE_LIFE_MS_DEFAULT);
 	json_decref(to);
 	return code;
 }
@@ -489,6 +515,7 @@ const char *msg_describe_file_state(const json_t *m, const json_t *file, struct 
 static void note_stalls(struct cli *c, const json_t *list)
 {
 	struct buf why = BUF_INIT;
+	int64_t noted = 0;
 	const json_t *m;
 	size_t i;
 
@@ -496,8 +523,9 @@ static void note_stalls(struct cli *c, const json_t *list)
 		const struct view_message offer = view_read_message(m);
 		const struct view_file file = view_read_file(m);
 
-		if (!file.stalled)
+		if (!file.stalled || offer.number == noted) /* the files of a pack share their number */
 			continue;
+		noted = offer.number;
 		buf_reset(&why);
 		escape_text(&why, bytes_str(file.stalled), false);
 		out_note(c, "file %lld is stalled on %s: %s", (long long)offer.number,

@@ -252,11 +252,16 @@ static int wait_for_transfer(struct cli *c, const struct view_download *offer, j
 
 static void print_received(struct cli *c, json_t *r)
 {
+	const json_t *paths = json_object_get(r, "paths");
 	struct buf text = BUF_INIT;
 	char who[OUT_WHO_SIZE];
 
 	if (json_is_string(json_object_get(r, "path"))) {
 		escape_text(&text, bytes_str(out_text(r, "path")), false);
+		for (size_t i = 1; i < json_array_size(paths); i++) {
+			(void)buf_put_u8(&text, '\n');
+			escape_text(&text, bytes_str(json_string_value(json_array_get(paths, i))), false);
+		}
 		printf("%s\n", buf_cstr(&text));
 	} else {
 		escape_text(&text, bytes_str(out_text(r, "name")), false);
@@ -266,35 +271,43 @@ static void print_received(struct cli *c, json_t *r)
 	buf_deinit(&text);
 }
 
-/* Waits for an accepted offer and moves the file to `dir`. If `dir` is NULL, the file stays in the inbox. */
+/* Waits for the next file of an offer, moves it to `dir`, and appends its path to `paths`, unless the time is up. */
+static int receive_next(struct cli *c, const struct view_download *offer, const char *dir, json_t *paths)
+{
+	char to[PATH_BYTES];
+	json_t *done;
+	int code = wait_for_transfer(c, offer, &done), e = 0;
+	const struct view_download file = view_read_download(done);
+
+	if (done && !file.path)
+		code = out_fail(c, CLI_FAILED, NULL, "the transfer failed: %s", file.reason);
+	else if (file.path && dir)
+		e = move_from_inbox(c, file.path, dir, offer->files ? file.name : offer->name, to);
+	if (e)
+		code = out_fail(c, CLI_CANTCREAT, NULL, "the file was saved as %s, but cannot be moved to %s: %s",
+			file.path, dir, strerror(e));
+	if (!code && file.path)
+		json_array_append_new(paths, json_string(dir ? to : file.path));
+	json_decref(done);
+	return code;
+}
+
+/* Waits for an accepted offer and moves its files to `dir`. If `dir` is NULL, they stay in the inbox. */
 static int complete_transfer(struct cli *c, json_t *take_offer, const char *dir)
 {
 	const struct view_download offer = view_read_download(take_offer);
-	char to[PATH_BYTES];
-	json_t *done = NULL;
-	const char *path, *why;
-	int code = offer.is_reached ? wait_for_transfer(c, &offer, &done) : 0, e = 0;
+	json_t *paths = json_array();
+	int code = offer.is_reached ? receive_next(c, &offer, dir, paths) : 0;
 
-	if (code) {
-		json_decref(take_offer);
-		return code;
-	}
-	path = view_read_download(done).path;
-	why = done && !path ? view_read_download(done).reason : NULL;
-	if (why)
-		code = out_fail(c, CLI_FAILED, NULL, "the transfer failed: %s", why);
-	else if (path && dir)
-		e = move_from_inbox(c, path, dir, offer.name, to);
-	if (e)
-		code = out_fail(c, CLI_CANTCREAT, NULL, "the file was saved as %s, but cannot be moved to %s: %s",
-			path, dir, strerror(e));
-	if (!code) {
-		json_object_set_new(take_offer, "path", path ? json_string(dir ? to : path) : json_null());
-		code = out_result(c, take_offer, CLI_OK, print_received);
-	} else {
-		json_decref(take_offer);
-	}
-	json_decref(done);
+	for (size_t i = 1; !code && i == json_array_size(paths) && (int64_t)i < offer.files; i++)
+		code = receive_next(c, &offer, dir, paths);
+	json_object_set(take_offer, "path", json_array_size(paths) ? json_array_get(paths, 0) : json_null());
+	if (offer.files)
+		json_object_set(take_offer, "paths", paths);
+	json_decref(paths);
+	if (!code)
+		return out_result(c, take_offer, CLI_OK, print_received);
+	json_decref(take_offer);
 	return code;
 }
 
@@ -349,5 +362,24 @@ static void print_cancelled(struct cli *c, json_t *r)
 
 int cmd_file_cancel(struct cli *c)
 {
-	return reply_print(c, "file.cancel", json_pack("{s:s}", "id", c->argv[0]), print_cancelled);
+	json_t *all = NULL, *r;
+	int code = 0;
+
+	for (int i = 0; i < c->argc && !code; i++) {
+		code = rpc_call(c, "file.cancel", json_pack("{s:s}", "id", c->argv[i]), 0, &r);
+		if (code && i > 0)
+			out_note(c, "only the %d before that one %s cancelled", i, i == 1 ? "was" : "were");
+		if (code)
+			break;
+		if (all) {
+			json_array_extend(json_object_get(all, "peers"), json_object_get(r, "peers"));
+			json_decref(r);
+		} else {
+			all = r;
+		}
+	}
+	if (!code)
+		return out_result(c, all, CLI_OK, print_cancelled);
+	json_decref(all);
+	return code;
 }

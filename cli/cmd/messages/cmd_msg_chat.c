@@ -215,7 +215,7 @@ static bool report_file(struct chat *h, const struct view_message *m, const stru
 
 	(void)get_file_name(file, name);
 	if (view_is_same(file->state, "ended")) {
-		put_note(h, "%s was not transferred %s %s: %s", name, is_ours ? "to" : "from", get_peer_name(m->json),
+		put_note(h, "%s %s not transferred %s %s: %s", name, file->is_pack ? "were" : "was", is_ours ? "to" : "from", get_peer_name(m->json),
 			file->reason);
 		return true;
 	}
@@ -229,7 +229,7 @@ static bool report_file(struct chat *h, const struct view_message *m, const stru
 	else if (stored && strcmp(stored, name) != 0)
 		put_note(h, "%s is in the inbox as %s", name, stored);
 	else
-		put_note(h, "%s is in the inbox", name);
+		put_note(h, "%s %s in the inbox", name, file->is_pack ? "are" : "is");
 	return true;
 }
 
@@ -363,7 +363,8 @@ static bool is_unsettled(const struct chat *h, const struct view_message *m)
 	return m->number > h->last || json_object_get(h->open, m->id);
 }
 
-/* Adds the `file` of file.list to the unsettled offers in `list`. Returns false if the daemon did not respond. */
+/* Adds the `file` of file.list to the unsettled offers in `list`. A pack stays one entry. Returns false if the
+ * daemon did not respond. */
 static bool add_files(struct chat *h, const json_t *list)
 {
 	json_t *r = NULL, *offer;
@@ -372,7 +373,7 @@ static bool add_files(struct chat *h, const json_t *list)
 	for (size_t i = 0; i < json_array_size(list); i++) {
 		const struct view_message m = view_read_message(json_array_get(list, i));
 
-		if (!is_about_file(&m) || !is_unsettled(h, &m))
+		if (!is_about_file(&m) || !is_unsettled(h, &m) || view_read_file(m.json).is_pack)
 			continue;
 		if (!r)
 			r = query_daemon(h, "file.list", json_pack("{s:s*}", "peer", h->is_group ? NULL : h->target));

@@ -16,6 +16,8 @@
 #include "proto/base/mem.h"
 #include "proto/base/text.h"
 #include "proto/messages/archive.h"
+#include "proto/messages/file_pack.h"
+#include "proto/messages/scan.h"
 
 #define SPOOL_TIMEOUT_MS (10 * 60000) /* spooling gigabytes on a slow disk takes minutes */
 
@@ -60,6 +62,7 @@ struct offering {
 	uint64_t life_s;
 	char type[MESSAGE_TYPE_MAX + 1];
 	json_t *left_out;
+	json_t *pack;     /* the lines for its files, or NULL */
 	struct message m; /* the message, except for its body */
 };
 
@@ -67,19 +70,26 @@ static void on_spooled(void *arg, int err, const struct file_offer *offer)
 {
 	struct offering *o = arg;
 	struct file_offer whole = *offer;
-	struct buf text = BUF_WITH_MAX(FILE_OFFER_MAX);
+	struct buf text = BUF_INIT;
+	struct file_list files;
 
 	(void)text_copy(whole.name, sizeof(whole.name), bytes_str(o->name));
+	(void)file_offer_print(&text, &whole); /* the name was validated */
+	if (o->pack)
+		(void)buf_printf(&text, "\n%s", json_string_value(o->pack));
+	o->m.body = buf_bytes(&text);
 	if (err == P2P_ERR_NOT_FOUND || err == P2P_ERR_INVALID) {
 		ticket_fail(o->ticket, RPC_ERR_NOT_FOUND, "upload not found");
 	} else if (err) {
 		ticket_fail(o->ticket, RPC_ERR_STORAGE, NULL);
+	} else if (file_offer_list(&o->m, &files)) {
+		files_end_offering(messages_of(ticket_node(o->ticket))->files);
+		ticket_fail(o->ticket, RPC_ERR_PARAMS, "pack does not describe the upload");
 	} else {
-		(void)file_offer_print(&text, &whole); /* the name was validated */
-		o->m.body = buf_bytes(&text);
 		ticket_send_message(o->ticket, &o->m, o->to, o->count, o->left_out, o->life_s, false);
 		files_end_offering(messages_of(ticket_node(o->ticket))->files);
 	}
+	json_decref(o->pack);
 	buf_deinit(&text);
 	json_decref(o->left_out);
 	free(o->to);
@@ -142,6 +152,7 @@ struct answer *do_FILE_SEND(struct call *c)
 	o->to = to;
 	o->count = count;
 	o->life_s = life_s;
+	o->pack = call_text(c, "pack") ? json_string(call_text(c, "pack")) : NULL;
 	o->m = (struct message){.topic = BYTES_LIT(FILE_TOPIC), .wants_receipt = true};
 	o->m.type = file_attributes_print(&attributes, o->type);
 	o->left_out = call_address_to_group(c, &o->m, &o->to, &o->count);
@@ -209,10 +220,10 @@ json_t *transfer_json(const struct control_node *n, const struct msgdb_row *row,
 	}
 	if (strcmp(state, row->is_out ? "offered" : "waits") == 0)
 		stall = describe_stall(messages_of(n)->files, row, m, &o);
-	return json_pack("{s:o, s:I, s:s, s:I, s:o, s:s, s:n, s:s, s:o*}", "name", shape_file_name(o.name), "size",
+	return json_pack("{s:o, s:I, s:s, s:I, s:o, s:s, s:n, s:s, s:o*, s:o*}", "name", shape_file_name(o.name), "size",
 		(json_int_t)o.size, "state", state, "there", (json_int_t)received, "reason",
 		why.len ? shape_bytes(why) : json_null(), "kind", file_kind_name(o.attributes.kind), "stored_as",
-		"root", file_hash_text(&o.root, root), "stalled", stall);
+		"root", file_hash_text(&o.root, root), "stalled", stall, "pack", o.is_pack ? json_true() : NULL);
 }
 
 /* --data-dir can be relative, and the client has another working directory. */
@@ -238,24 +249,57 @@ struct listing {
 	json_t *result;
 };
 
+/* The report has a line for each file of the offer. A node that sends to itself lists the offer twice. */
 static void add_stored_name(json_t *offers, const struct msgdb_row *row)
 {
 	char id_text[MESSAGE_ID_TEXT_SIZE], peer[PEER_ID_TEXT_SIZE];
+	struct bytes name, lines = BYTES_NONE;
 	struct message_id id;
 	struct message m;
-	struct bytes name;
 	json_t *offer;
 	size_t i;
 
-	if (message_parse(row->raw, &m) || file_stored_parse(m.body, &id, &name))
+	if (message_parse(row->raw, &m) ||
+		file_stored_parse(scan_until(&(struct bytes){m.body.at, m.body.len}, '\n'), &id, &name))
 		return;
 	(void)message_id_text(&id, id_text);
 	(void)peer_id_text(row->is_out ? &m.to : &m.from, peer);
-	json_array_foreach(offers, i, offer)
-		if (strcmp(json_string_value(json_object_get(offer, "id")), id_text) == 0 &&
-			strcmp(json_string_value(json_object_get(offer, "peer_id")), peer) == 0)
+	json_array_foreach (offers, i, offer) {
+		if (strcmp(json_string_value(json_object_get(offer, "id")), id_text) != 0 ||
+			strcmp(json_string_value(json_object_get(offer, "peer_id")), peer) != 0)
+			continue;
+		lines = lines.len ? lines : m.body;
+		if (file_stored_parse(scan_until(&lines, '\n'), &id, &name) == 0)
 			json_object_set_new(json_object_get(offer, "file"), "stored_as",
 				json_stringn((const char *)name.at, name.len));
+	}
+}
+
+/* Lists each file of a pack as if it had an offer of its own. */
+static void add_packed_files(json_t *list, json_t *message, const struct msgdb_row *row)
+{
+	char root[FILE_HASH_TEXT_SIZE];
+	struct buf text = BUF_INIT;
+	struct file_list files;
+	struct message m;
+
+	if (message_parse(row->raw, &m) || file_offer_list(&m, &files)) {
+		json_array_append(list, message);
+		return;
+	}
+	for (const struct file_offer *o = files.at; o < files.at + files.count; o++) {
+		json_t *entry = json_copy(message), *file = json_copy(json_object_get(message, "file"));
+
+		buf_reset(&text);
+		(void)file_offer_print(&text, o);
+		json_object_update_new(
+			file, json_pack("{s:o, s:I, s:i, s:s, s:s}", "name", shape_file_name(o->name), "size",
+				      (json_int_t)o->size, "there", 0, "kind", file_kind_name(o->attributes.kind),
+				      "root", file_hash_text(&o->root, root)));
+		json_object_update_new(entry, json_pack("{s:o, s:s}", "file", file, "preview", buf_cstr(&text)));
+		json_array_append_new(list, entry);
+	}
+	buf_deinit(&text);
 }
 
 static void on_stored_names(void *arg, const struct msgdb_result *a)
@@ -273,13 +317,22 @@ static void on_list(void *arg, const struct msgdb_result *a)
 	struct listing *l = arg;
 	struct ticket *t = l->ticket;
 	json_t *list = json_array();
+	bool has_more = a->more;
+	int64_t last = a->last;
 
 	for (size_t i = 0; i < a->count && !a->err; i++) {
 		json_t *message = message_json(ticket_node(t), &a->rows[i], MESSAGE_JSON_PREVIEW);
 
-		if (json_object_get(message, "file"))
+		if (json_object_get(json_object_get(message, "file"), "pack"))
+			add_packed_files(list, message, &a->rows[i]);
+		else if (json_object_get(message, "file"))
 			json_array_append(list, message);
 		json_decref(message);
+		if (json_array_size(list) >= l->query.limit && i + 1 < a->count) { /* packs have filled the page */
+			has_more = true;
+			last = a->rows[i].number;
+			break;
+		}
 	}
 	if (a->err || !ticket_is_wanted(t)) {
 		json_decref(list);
@@ -288,7 +341,7 @@ static void on_list(void *arg, const struct msgdb_result *a)
 		return;
 	}
 	l->result =
-		serialize_list(messages_of(ticket_node(t))->files, list, a->more ? json_integer((json_int_t)a->last) : json_null());
+		serialize_list(messages_of(ticket_node(t))->files, list, has_more ? json_integer((json_int_t)last) : json_null());
 	l->query.topic = FILE_STORED_TOPIC;
 	l->query.limit = MSGDB_ROWS_MAX;
 	msgdb_find(messenger_db(messages_of(ticket_node(t))->messenger), &l->query, on_stored_names, l);
@@ -380,6 +433,7 @@ static void decide_offer(struct decision_call *d, const struct message *m, const
 {
 	const struct control_node *n = ticket_node(d->ticket);
 	char id[MESSAGE_ID_TEXT_SIZE], root[FILE_HASH_TEXT_SIZE];
+	struct file_list files;
 
 	if (!d->accepts) {
 		files_decline(messages_of(n)->files, &m->id, &m->from, o);
@@ -392,6 +446,8 @@ static void decide_offer(struct decision_call *d, const struct message *m, const
 		shape_file_name(o->name), "size", (json_int_t)o->size, "reached",
 		messenger_can_reach(messages_of(n)->messenger, &m->from) || core_is_dialable(n->core, &m->from) ||
 			identify_is_pending(n->identify, swarm_find(n->swarm, &m->from)));
+	if (o->is_pack && file_offer_list(m, &files) == 0)
+		json_object_set_new(d->result, "files", json_integer((json_int_t)files.count));
 	if (files_accept(messages_of(n)->files, &m->id, on_accepted, d) == 0)
 		return;
 	json_decref(d->result);
@@ -411,7 +467,7 @@ static void on_offer(void *arg, const struct msgdb_result *a)
 		fail_not_found(d, "file offer not found on this node");
 	else if (a->rows[0].is_out)
 		files_cancel(messages_of(ticket_node(d->ticket))->files, &m, on_cancelled, d);
-	else if (a->rows[0].state != MSGDB_DELIVERED || file_offer_parse(m.body, &o))
+	else if (a->rows[0].state != MSGDB_DELIVERED || file_offer_read(&m, &o))
 		fail_not_found(d, "that file has already been received or refused");
 	else
 		decide_offer(d, &m, &o);

@@ -7,6 +7,7 @@
 #include "daemon/control/known.h"
 #include "daemon/control/shape.h"
 #include "proto/base/mem.h"
+#include "proto/p2pos/protocols.h"
 
 /* A name is searched among all members. This limits the product, and lets a list name each of 1,024 members. */
 #define SEARCHED_MAX ((size_t)1024 * 1024)
@@ -227,13 +228,21 @@ static json_t *add_participants(struct call *c, struct peer_id **to, size_t *cou
 	return left_out;
 }
 
+static bool takes_packs(const struct control_node *n, const struct peer_id *peer)
+{
+	return peer_id_eq(peer, swarm_self(n->swarm)) ||
+	       (core_is_member(n->core, peer) &&
+		       identify_has_protocol(n->identify, swarm_find(n->swarm, peer), PROTOCOL_FILE_PACKS));
+}
+
 static json_t *shape_receiver(const struct control_node *n, const void *item)
 {
 	const struct peer_id *peer = item;
 
-	return json_pack("{s:o, s:b, s:b, s:b}", "peer_id", shape_peer(peer), "online",
+	return json_pack("{s:o, s:b, s:b, s:b, s:b}", "peer_id", shape_peer(peer), "online",
 		messenger_can_reach(messages_of(n)->messenger, peer) || core_is_dialable(n->core, peer), "participant",
-		groups_is_participant(messages_of(n)->groups, peer, NULL), "messaging_off", has_messaging_off(n, peer));
+		groups_is_participant(messages_of(n)->groups, peer, NULL), "messaging_off", has_messaging_off(n, peer),
+		"takes_packs", takes_packs(n, peer));
 }
 
 struct answer *do_MSG_RECEIVERS(struct call *c)

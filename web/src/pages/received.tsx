@@ -9,7 +9,7 @@ import { faultText, useWords } from '../i18n/words';
 
 const PREVIEW_BYTES_MAX = 20_000_000; // a larger image can only be downloaded
 
-const isReceived = ({ letter: m }: Line): boolean => m.direction === 'in' && m.file?.state === 'there';
+const isReceived = ({ letter: m }: Line): boolean => m.direction === 'in' && m.file?.state === 'there' && !m.file.pack;
 
 export function Download({ line }: { line: Line }): JSX.Element | null {
 	const w = useWords(), wire = useContext(BackendContext)?.messaging?.wire;
@@ -41,7 +41,7 @@ let previews: Promise<unknown> = Promise.resolve();
 export function Picture({ line }: { line: Line }): JSX.Element | null {
 	const wire = useContext(BackendContext)?.messaging?.wire, place = useRef<HTMLSpanElement>(null);
 	const [path, setPath] = useState(''), [isLoaded, setLoaded] = useState(false);
-	const isWanted = (isReceived(line) || line.letter.direction === 'out') && (line.offer?.size ?? 0) <= PREVIEW_BYTES_MAX;
+	const isWanted = (isReceived(line) || line.letter.direction === 'out') && !line.letter.file?.pack && (line.offer?.size ?? 0) <= PREVIEW_BYTES_MAX;
 	useEffect(() => {
 		if (!wire || !place.current) return undefined;
 		const observer = new IntersectionObserver((entries) => {

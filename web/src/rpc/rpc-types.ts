@@ -1493,6 +1493,8 @@ export interface Transfer {
 	root: string;
 	/** why the download has failed for now; on the sender, the first cause that was reported */
 	stalled?: string;
+	/** the offer has several files; `file.list` has an entry for each, also beyond `limit` */
+	pack?: boolean;
 }
 
 export interface ListedMessage {
@@ -1611,6 +1613,8 @@ export interface Receiver {
 	participant: boolean;
 	/** it is connected and does not offer the message protocol */
 	messaging_off: boolean;
+	/** it is a connected member that accepts `pack` of `file.send` */
+	takes_packs?: boolean;
 	name?: string;
 }
 
@@ -1764,6 +1768,8 @@ export interface Download {
 	name: string;
 	size: number;
 	reached: boolean;
+	/** if the offer has several files; each has its own event */
+	files?: number;
 	peer_name?: string;
 }
 
