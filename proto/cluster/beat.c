@@ -41,6 +41,7 @@ static void renew(struct core *c, wall_t wall, mono_t now)
 		c->beat.broadcast_ts = c->me->beat_ts;
 	h.list = spread_say(&c->spread);
 	h.instance = c->instance;
+	h.is_restored = core_is_unconfirmed(c);
 	buf_reset(&c->beat.json);
 	(void)heartbeat_print(&c->beat.json, &h); /* no maximum, cannot fail */
 	c->beat.signed_at = now;
@@ -159,6 +160,7 @@ static void accept(struct core *c, struct peer *p, const struct heartbeat *h, st
 	*p->beat = *h;
 	p->beat->list = 0; /* which was for us alone */
 	p->beat->instance = 0;
+	p->beat->is_restored = false;
 	if (!peer_is_meshed(c, p) && !p->link)
 		peer_clock_forget(&p->clock); /* nothing would tell us that its clock was set */
 	p->beat_signed_at = note_heartbeat(c, p, h, from, wall, now);
@@ -212,6 +214,7 @@ enum heartbeat_reason core_heartbeat_in(
 	p = l->peer;
 	/* Before the checks of its time: the connection proves the sender, and a clone's clock may be behind. */
 	if (link_is_member(l) && peer_id_eq(&h.peer, &p->id)) {
+		l->is_restored = h.is_restored;
 		second_conn_note_instance(c, l, h.instance, wall, now);
 		core_settle(c, wall, now);
 		if (l->closing)

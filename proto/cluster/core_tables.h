@@ -170,6 +170,7 @@ struct link {
 	bool is_unproven;         /* it may have been dead for long, and does not count until it answers a ping */
 	bool has_beaten;          /* the peer's own heartbeat has arrived on it */
 	bool has_instance;        /* a heartbeat came on it, valid or not, so `instance` is known */
+	bool is_restored;         /* as its last heartbeat says */
 	bool sends_rosters;       /* its last anti-entropy response was one (roster.h) */
 	mono_t wants_beats_until; /* see heartbeat_push.c */
 	struct rtt rtt;

@@ -9,6 +9,9 @@
  * The member that has the proof closes the second connection and reports the proof to its peers. The rejected process
  * keeps dialing, with backoff, and each attempt renews the proof. Without renewal the mark expires.
  *
+ * A marked key loses its vote and its leases. The exception is a second process that runs from a backup, as in a test
+ * of a restore. It does not vote, and no member that has the first process accepts it. So only that process is barred.
+ *
  * Go members send no instance id, so no proof is possible. For them, repeated second connections from another host
  * count. That verdict can be false, so it stays local: reports without proof are ignored. */
 #include "proto/cluster/core_parts.h"
@@ -24,15 +27,16 @@ static void announce_mark(struct core *c, const struct peer_id *id, bool is_dupl
 }
 
 /* Sets or renews the mark. */
-static struct duplicate *mark_peer(struct core *c, const struct peer_id *id, mono_t now)
+static struct duplicate *mark_peer(struct core *c, const struct peer_id *id, bool bars, mono_t now)
 {
 	struct duplicate_change change;
 	struct duplicate *d = duplicates_mark(&c->duplicates, id, now, &change);
 
 	if (!peer_id_is_none(&change.evicted))
 		announce_mark(c, &change.evicted, false);
-	if (change.is_new)
+	if (bars && !d->is_barred)
 		announce_mark(c, id, true);
+	d->is_barred |= bars;
 	core_arm_by(c, TIMER_DUPLICATES, mono_add_ms(now, DUPLICATE_MS));
 	return d;
 }
@@ -61,15 +65,17 @@ static void report_duplicate(struct core *c, const struct peer *p, bool is_prove
 {
 	struct maddr one = place_get(p->link->remote), other = place_get(p->rival->remote);
 	char a[MADDR_TEXT_MAX + 1], b[MADDR_TEXT_MAX + 1], id[PEER_ID_TEXT_SIZE];
-	struct duplicate *d = mark_peer(c, &p->id, now);
+	const bool is_restored = is_proven && p->rival->is_restored && !p->link->is_restored;
+	struct duplicate *d = mark_peer(c, &p->id, !is_restored, now);
 
 	if (duplicate_take_alert(d, now))
-		news_alert(c, "identity_conflict", &p->id, "%s runs on two machines, at %s and at %s",
-			peer_id_text(&p->id, id), maddr_text(&one, a), maddr_text(&other, b));
+		news_alert(c, "identity_conflict", &p->id, "%s runs on two machines, at %s and %sat %s",
+			peer_id_text(&p->id, id), maddr_text(&one, a), is_restored ? "from a backup " : "",
+			maddr_text(&other, b));
 	/* The rejected process has no other connection on which it could learn of it. */
 	if (p->rival->instance)
 		send_report(c, p->rival, p, p->link, is_proven);
-	if (!duplicate_take_report(d, now))
+	if (is_restored || !duplicate_take_report(d, now))
 		return;
 	list_each (node, &c->member_links) {
 		const struct link *l = list_entry(node, struct link, order);
@@ -102,7 +108,7 @@ void identity_note_report(struct core *c, const struct peer *p, const struct pee
 	mono_t now)
 {
 	char text[MADDR_TEXT_MAX + 1], id[PEER_ID_TEXT_SIZE], reporter[PEER_ID_TEXT_SIZE];
-	struct duplicate *d = mark_peer(c, &p->id, now);
+	struct duplicate *d = mark_peer(c, &p->id, true, now);
 
 	duplicate_note_report(d, now);
 	if (!duplicate_take_alert(d, now))

@@ -59,7 +59,7 @@ struct duplicate *duplicates_mark(struct duplicates *t, const struct peer_id *pe
 	for (size_t i = 0; i < t->count; i++)
 		if (peer_id_eq(&t->marks[i].peer, peer))
 			d = &t->marks[i];
-	*ret_change = (struct duplicate_change){.is_new = !d};
+	*ret_change = (struct duplicate_change){0};
 	if (!d) {
 		if (t->count == DUPLICATES_MAX)
 			ret_change->evicted = remove_mark(t, find_next_to_expire(t));
@@ -68,6 +68,14 @@ struct duplicate *duplicates_mark(struct duplicates *t, const struct peer_id *pe
 	}
 	d->until = mono_add_ms(now, DUPLICATE_MS);
 	return d;
+}
+
+bool duplicates_has(const struct duplicates *t, const struct peer_id *peer)
+{
+	for (size_t i = 0; i < t->count; i++)
+		if (peer_id_eq(&t->marks[i].peer, peer))
+			return true;
+	return false;
 }
 
 bool duplicates_pop_expired(struct duplicates *t, mono_t now, struct peer_id *ret_peer)

@@ -18,6 +18,7 @@ struct duplicate {
 	struct peer_id peer;
 	mono_t until;
 	mono_t alerted_at, reported_at; /* MONO_ZERO = never */
+	bool is_barred;                 /* public: the key has lost its vote and its leases */
 };
 
 struct duplicates {
@@ -32,7 +33,6 @@ struct duplicate_hints {
 };
 
 struct duplicate_change {
-	bool is_new;
 	struct peer_id evicted; /* none unless the table was full */
 };
 
@@ -41,6 +41,7 @@ void duplicates_deinit(struct duplicates *t);
 /* Sets or renews the mark of `peer`. The result is borrowed until the table changes again. */
 struct duplicate *duplicates_mark(struct duplicates *t, const struct peer_id *peer, mono_t now,
 	struct duplicate_change *ret_change);
+bool duplicates_has(const struct duplicates *t, const struct peer_id *peer);
 /* Removes one expired mark. Returns false if none has expired. */
 bool duplicates_pop_expired(struct duplicates *t, mono_t now, struct peer_id *ret_peer);
 /* When the next mark expires; MONO_NEVER if there is none. */

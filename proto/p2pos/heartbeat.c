@@ -75,6 +75,7 @@ int heartbeat_print_object(struct buf *out, const struct heartbeat *h)
 		!buf_put_str(out, ",\"sig\":") && !message_put_signature(out, &h->sig) &&
 		(!h->list || !buf_printf(out, ",\"list\":\"%08" PRIx32 "\"", h->list)) &&
 		(!h->instance || !buf_printf(out, ",\"instance\":\"%08" PRIx32 "\"", h->instance)) &&
+		(!h->is_restored || !buf_put_str(out, ",\"restored\":true")) &&
 		!buf_put_u8(out, '}'))
 		return 0;
 	buf_truncate(out, start);
@@ -101,6 +102,7 @@ int heartbeat_from_json(const struct json_t *o, struct heartbeat *ret)
 		return P2P_ERR_INVALID;
 	h.list = read_mark(o, "list");
 	h.instance = read_mark(o, "instance");
+	h.is_restored = json_is_true(json_object_get(o, "restored"));
 	*ret = h;
 	return 0;
 }

@@ -4,7 +4,7 @@
  * JSON: {"cluster_id","peer_id","ts","sig"} and a newline. Signed text: cluster_id|peer_id|ts.
  * A node of this implementation says in "list" which list of members it holds; that is not signed, and
  * speaks to nobody but the one at the other end of the connection. The same holds for "instance", which tells two
- * processes with one key apart. */
+ * processes with one key apart, and for "restored". */
 #ifndef P2POS_P2POS_HEARTBEAT_H
 #define P2POS_P2POS_HEARTBEAT_H
 
@@ -29,6 +29,7 @@ struct heartbeat {
 	wall_t ts;                        /* WALL_ZERO when not there */
 	struct signature sig;
 	uint32_t list;                    /* heartbeat_list_mark() of the sender's snapshot; 0 if absent */
+	bool is_restored;                 /* the process runs from a backup, and does not vote yet */
 };
 
 /* Returns a short hash of a snapshot's text, which is never 0. */

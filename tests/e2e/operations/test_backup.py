@@ -5,6 +5,7 @@ import hashlib
 import json
 import os
 import tarfile
+import time
 import unittest
 from typing import Any
 
@@ -12,8 +13,9 @@ from lib.abilities import needs
 from lib.advice import find_hint, mark_followed, pattern, runs
 from lib.archives import describe_tree
 from lib.large_inputs import pack
+from lib.leases import wait_voter_set
 from lib.servers import ManualSite
-from p2pos import Cluster, Formed, Net, ctl, strangers, wait_until
+from p2pos import Cluster, Formed, Net, ctl, parse_time, strangers, wait_until
 
 START = "  systemctl enable --now p2posd%s\n"
 MOVE_AWAY = "restore on a new machine, or stop p2posd and move the existing files away"
@@ -125,6 +127,24 @@ class Voter(unittest.TestCase):
             wait_until("the contact is loaded", lambda: contact in new.ctl("contact", "list").out)
             wait_until("the group is loaded", lambda: "ops" in new.ctl("group", "list").out)
             new.ctl("msg", "send", other.peer_id, "the new database takes messages")
+
+    def test_a_backup_beside_its_original_does_not_stop_it(self) -> None:
+        c = self.enterContext(Cluster(3)).form()
+        wait_voter_set(*c)
+        original, *others = c
+        original.ctl("node", "backup", c.dir / "backup")
+        copy = c.add()
+        ctl("node", "restore", c.dir / "backup", "--data-dir", copy.dir)
+        copy.configure(listen=[copy.listen])
+        copy.peer_id = original.peer_id
+        wait_until("a second connection no longer counts as a simultaneous dial", lambda: all(
+            time.time() - parse_time(peer["since"]).timestamp() > 5 for node in others for peer in node.rpc("peer.list")["peers"]))
+        copy.start()
+        for node in copy, *others:
+            wait_until(f"{node.name} reports it", lambda node=node: "identity_conflict" in node.ctl("--json", "status", check=False).out)
+        self.assertEqual(copy.ctl("lease", "run", "db", "--timeout", "2s", "--", "true", check=False).code, 75)
+        others[0].stop()  # a quorum now needs the vote of that key
+        original.ctl("lease", "run", "db", "--timeout", "30s", "--", "true")
 
     def check_job_after_restore(self, intact_count: int) -> None:
         """Two voters are restored. The others have been offline during the job."""

@@ -12,6 +12,7 @@
 
 #define ORIGINAL 0xaaaa0001 /* instance ids */
 #define CLONE    0xbbbb0002
+#define RESTORED 0xcccc0003 /* its heartbeats say so */
 #define LEGACY   0 /* a release that has none */
 
 #define FIRST_CONN 1
@@ -71,6 +72,7 @@ static void send_heartbeat(struct rig *r, uint64_t conn, uint32_t instance)
 
 	heartbeat_sign(&h, "prod", r->wall, &key);
 	h.instance = instance;
+	h.is_restored = instance == RESTORED;
 	assert_ok(heartbeat_print(&json, &h));
 	(void)core_heartbeat_in(r->c, conn, buf_bytes(&json), r->wall, r->now); /* a repeated time is refused */
 	buf_deinit(&json);
@@ -121,6 +123,25 @@ static struct outcome visit(struct rig *r, uint64_t conn, const char *from, uint
 	core_conn_down(r->c, conn, CORE_DOWN_OURS, o.why, r->wall, r->now);
 	core_check(r->c);
 	return o;
+}
+
+static void a_restored_second_process_does_not_bar_the_original(void **state)
+{
+	struct outcome o;
+	struct rig r;
+
+	(void)state;
+	begin(&r, ORIGINAL);
+	o = visit(&r, 2, THERE, RESTORED);
+	assert_int_equal(o.begun, 0);
+	assert_int_equal(o.alerts, 1);
+	assert_int_equal(o.proven_reports, 1); /* to that process alone */
+	assert_int_equal(count_duplicates(&r), 1);
+	assert_int_equal(visit(&r, 3, THERE, CLONE).begun, 1);
+	rig_end(&r);
+	begin(&r, RESTORED); /* the first process may have been confirmed by now */
+	assert_int_equal(visit(&r, 2, THERE, ORIGINAL).begun, 1);
+	rig_end(&r);
 }
 
 static void two_live_instances_are_proof_at_the_first_visit(void **state)
@@ -350,6 +371,7 @@ static void the_instance_id_in_another_members_heartbeat_is_ignored(void **state
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_restored_second_process_does_not_bar_the_original),
 		cmocka_unit_test(two_live_instances_are_proof_at_the_first_visit),
 		cmocka_unit_test(a_member_without_the_protocol_gets_no_report),
 		cmocka_unit_test(a_clone_on_the_same_host_or_of_another_release_is_found),
