@@ -52,7 +52,7 @@ struct once {
 	struct job_run *run; /* in `runs`: the one that this process attempts */
 	int64_t began_ms;    /* that attempt, on the monotonic clock */
 	int faults_left;
-	bool must_retry;
+	bool must_retry, has_noted_run;
 };
 
 static int64_t wall_ms(void)
@@ -117,7 +117,7 @@ static int store_runs(struct once *o)
 
 	job_runs_print(&text, &o->runs);
 	code = call_store(o, "lease.store",
-		json_pack("{s:s, s:s*, s:I}", "lease", o->lease, "value", o->runs.count ? buf_cstr(&text) : NULL, "token",
+		json_pack("{s:s, s:s, s:I}", "lease", o->lease, "value", buf_cstr(&text), "token",
 			(json_int_t)o->token),
 		&r);
 	json_decref(r);
@@ -174,7 +174,7 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 		return out_fail(o->c, run->exit_code, "to run it again: --rerun", "job '%s' failed on %s with exit code %d", o->name, node,
 			run->exit_code);
 	if (job_has_other_command(&o->runs, run, &o->invocation))
-		return out_fail(o->c, CLI_FAILED, "give each job its own name",
+		return out_fail(o->c, CLI_FAILED, "give a job the same command line on all servers, and its own name",
 			"the command was not run: job '%s' has already run on %s with another command line", o->name,
 			node);
 	if (job_is_superseded(&o->runs, run, &o->invocation))
@@ -204,8 +204,19 @@ static int report_outcome(struct once *o, enum job_verdict verdict, const struct
 /* Sets o->run from o->runs. Returns 0, or the exit code of an error that has been printed. */
 static int find_run(struct once *o)
 {
+	const bool may_be_deleted = job_may_be_deleted(&o->watch, &o->runs, &o->invocation, wall_ms());
+
 	o->run = job_find_run(&o->runs, &o->invocation, wall_ms());
 	job_join_rerun(&o->watch, o->run, &o->invocation);
+	if (!o->run && may_be_deleted)
+		return out_fail(o->c, CLI_FAILED, "to run the command anyway: --rerun",
+			"job '%s': outcome unknown; the command was not run, because the job was forgotten while this "
+			"invocation waited",
+			o->name);
+	if (!o->run && job_has_other_window(&o->runs, &o->invocation))
+		return out_fail(o->c, CLI_FAILED, "to run the command anyway: --rerun",
+			"job '%s' was skipped, because it has just run with %s; give all servers the same options",
+			o->name, o->runs.schedule.within_ms ? "another --within" : "--key");
 	if (!o->run && job_is_overtaken(&o->runs, &o->invocation))
 		return out_fail(o->c, CLI_FAILED, "to run the command anyway: --rerun",
 			"job '%s' was skipped, because a later key than '%s' has started while this server could not "
@@ -224,14 +235,30 @@ static bool only_edits_runs(const struct cli *c)
 	return cli_given(c, "forget") || cli_given(c, "dismiss");
 }
 
+/* Only the holder of the lease can change the runs. */
+static void note_open_run(struct once *o)
+{
+	char node[OUT_WHO_SIZE];
+
+	if (o->has_noted_run || o->runs.count == 0 || o->runs.at[0].state != JOB_STARTED)
+		return;
+	o->has_noted_run = true;
+	out_note(o->c, "job '%s' has started on %s; waiting until it no longer runs", o->name,
+		once_describe_node(&o->store, &o->runs.at[0].node, node));
+}
+
 static int on_value(void *arg, const char *value)
 {
 	struct once *o = arg;
 	enum job_verdict verdict;
 	int code;
 
-	if (only_edits_runs(o->c) || !job_runs_parse(bytes_str(value), &o->runs))
+	if (!job_runs_parse(bytes_str(value), &o->runs))
 		return LEASE_RUN_GO_ON;
+	if (only_edits_runs(o->c)) {
+		note_open_run(o);
+		return LEASE_RUN_GO_ON;
+	}
 	code = find_run(o);
 	if (code)
 		return code;
@@ -241,15 +268,11 @@ static int on_value(void *arg, const char *value)
 	return report_outcome(o, verdict, o->run);
 }
 
-/* Other servers may still wait for the result of such a run, and would repeat it. A later date is a wrong clock. */
-static bool has_run_meanwhile(const struct once *o, const char *value)
+/* Other servers may still wait for the result of such a run. A later date is a wrong clock. */
+static bool has_run_meanwhile(const struct once *o, const struct job_runs *runs)
 {
-	struct job_runs runs = {0};
-
-	if (!value || !job_runs_parse(bytes_str(value), &runs))
-		return false;
-	for (size_t i = 0; i < runs.count; i++) {
-		const int64_t ended_ms = runs.at[i].started_ms + runs.at[i].duration_ms;
+	for (size_t i = 0; i < runs->count; i++) {
+		const int64_t ended_ms = runs->at[i].started_ms + runs->at[i].duration_ms;
 
 		if (ended_ms > o->invocation.invoked_ms && ended_ms <= wall_ms() + SKEW_MS)
 			return true;
@@ -257,21 +280,25 @@ static bool has_run_meanwhile(const struct once *o, const char *value)
 	return false;
 }
 
-/* It also deletes a value that is not a list of runs. A script may repeat it. */
+/* It also replaces a value that is not a list of runs. A script may repeat it. */
 static int forget_runs(struct once *o)
 {
 	json_t *r = reply_try(&o->store, "lease.value", json_pack("{s:s}", "lease", o->lease));
 	struct view_lease_value stored;
 	struct view_error error;
-	const bool is_known = r && view_decode_lease_value(r, &stored, &error) == 0;
-	const bool has_run = is_known && has_run_meanwhile(o, stored.value);
+	struct job_runs runs;
+	const bool is_known = r && view_decode_lease_value(r, &stored, &error) == 0 &&
+			      job_runs_parse(bytes_str(stored.value ? stored.value : ""), &runs);
 
-	if (is_known && !stored.value)
-		out_note(o->c, "warning: job '%s' has no recorded runs", o->name);
 	json_decref(r);
-	if (has_run)
+	if (is_known && runs.count == 0) {
+		out_note(o->c, "warning: job '%s' has no recorded runs", o->name);
+		return CLI_OK;
+	}
+	if (is_known && has_run_meanwhile(o, &runs))
 		return out_fail(o->c, CLI_TEMPFAIL, NULL,
 			"job '%s' was running, and is not forgotten; try again when no server invokes it", o->name);
+	o->runs = (struct job_runs){.forgotten_ms = wall_ms(), .forgotten_by = o->invocation.node};
 	return store_runs(o);
 }
 
@@ -333,7 +360,7 @@ static int on_ended(void *arg, int code, bool was_interrupted, bool is_last_call
 {
 	struct once *o = arg;
 	const bool has_not_started =
-		o->lacks_program && !o->invocation.is_rerun && (code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND);
+		o->lacks_program && (code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND);
 
 	o->invocation.unused_start = (struct job_run){0};
 	o->invocation.is_rerun = false;
@@ -428,8 +455,9 @@ static int parse_invocation(struct cli *c, struct job_invocation *ret)
 	return parse_retries(c, &ret->retries);
 }
 
-/* The other servers go first. If none of them runs the job, it fails here, and is reported like any other failure. */
-static void yield_without_program(struct once *o, const char *program)
+/* The other servers go first. If none of them runs the job, it fails here, and is reported like any other failure.
+ * A rerun ends at once, because its failure would replace the outcome of a run that has happened. */
+static int yield_without_program(struct once *o, const char *program)
 {
 	const struct program_scope here = {.path = process_get_path(), .dir = "/proc/self/cwd"};
 	char missing[RESOURCE_TEXT_SIZE];
@@ -437,10 +465,14 @@ static void yield_without_program(struct once *o, const char *program)
 	o->lacks_program = !process_finds_program(program) ||
 			   program_find_missing((const char *[]){program, NULL}, &here, missing);
 	if (!o->lacks_program)
-		return;
+		return 0;
+	if (o->invocation.is_rerun)
+		return out_fail(o->c, EXIT_NOT_FOUND, NULL, "%s cannot be started here, so job '%s' was not run again",
+			program, o->name);
 	out_note(o->c, "warning: %s cannot be started here; leaving job '%s' to the other servers for %d s", program,
 		o->name, YIELD_MS / 1000);
 	cli_pause_ms(YIELD_MS);
+	return 0;
 }
 
 static int read_own_id(struct once *o)
@@ -491,7 +523,7 @@ int cmd_once(struct cli *c)
 	if (o.refusal && !o.must_retry)
 		return o.refusal;
 	if (!code && !only_edits_runs(c))
-		yield_without_program(&o, c->argv[1]);
+		code = yield_without_program(&o, c->argv[1]);
 	if (!code)
 		code = read_own_id(&o);
 	o.store.wait_ms = 0; /* from here on, the link to the lease waits for the daemon */

@@ -18,6 +18,7 @@
 #define ZONE_SLACK_MS (30 * MINUTE_MS) /* starts that differ by more were not scheduled for the same local time */
 #define FILTER_BITS   (JOB_FILTER_BYTES * 8)
 #define FILTER_PROBES 6
+#define FORGOTTEN_KEY "forgotten" /* no hash looks like this */
 
 static const char *const state_names[] = {[JOB_STARTED] = "started", [JOB_ENDED] = "ended", [JOB_UNKNOWN] = "unknown"};
 
@@ -196,6 +197,8 @@ static bool parse_optional_field(struct bytes field, struct job_run *run, struct
 		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &runs->schedule.previous_gap_ms);
 	if (bytes_starts(field, BYTES_LIT("w")))
 		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &runs->schedule.within_ms);
+	if (bytes_starts(field, BYTES_LIT("x")))
+		return parse_number(bytes_from(field, 1), TIME_MS_MAX, &runs->forgotten_ms);
 	if (bytes_starts(field, BYTES_LIT("z")))
 		return parse_zone(bytes_from(field, 1), run);
 	if (bytes_starts(field, BYTES_LIT("l")))
@@ -231,6 +234,12 @@ static bool parse_run(struct bytes line, struct job_runs *runs)
 	while (line.len > 0)
 		if (!parse_optional_field(cut(&line, ' '), ret, runs))
 			return false;
+	if (strcmp(ret->key, FORGOTTEN_KEY) != 0)
+		return true;
+	runs->forgotten_ms = ret->started_ms;
+	runs->forgotten_by = ret->node;
+	runs->count--;
+	*ret = (struct job_run){0};
 	return true;
 }
 
@@ -252,6 +261,8 @@ static void print_history(struct buf *out, const struct job_runs *runs)
 			(long long)s->previous_gap_ms, (long long)s->within_ms);
 	if (s->is_dismissed)
 		(void)buf_printf(out, " o");
+	if (runs->forgotten_ms)
+		(void)buf_printf(out, " x%lld", (long long)runs->forgotten_ms);
 	if (runs->command[0])
 		(void)buf_printf(out, " c%s", runs->command);
 	if (runs->highest[0])
@@ -264,9 +275,13 @@ static void print_history(struct buf *out, const struct job_runs *runs)
 
 static void print_runs(struct buf *out, const struct job_runs *runs)
 {
+	char node[PEER_ID_TEXT_SIZE];
+
+	if (runs->count == 0 && runs->forgotten_ms)
+		(void)buf_printf(out, FORGOTTEN_KEY " %lld ended 0 0 0 %s", (long long)runs->forgotten_ms,
+			peer_id_text(&runs->forgotten_by, node));
 	for (size_t i = 0; i < runs->count; i++) {
 		const struct job_run *r = &runs->at[i];
-		char node[PEER_ID_TEXT_SIZE];
 
 		(void)buf_printf(out, "%s%s %lld %s %lld %d %d %s%s%s", i ? "\n" : "", r->key, (long long)r->started_ms,
 			state_names[r->state], (long long)r->duration_ms, r->exit_code, r->failures,
@@ -400,7 +415,7 @@ bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const 
 	const struct job_watch last = *w;
 	bool is_listed = false, has_anchor = false;
 
-	*w = (struct job_watch){.has_read = last.has_read, .first = last.first};
+	*w = (struct job_watch){.has_read = last.has_read, .first = last.first, .forgotten_ms = last.forgotten_ms};
 	for (size_t k = runs->count; k-- > 0;) {
 		is_listed |= strcmp(runs->at[k].key, i->key) == 0;
 		has_anchor |= job_is_same_attempt(&runs->at[k], &last.anchor);
@@ -416,6 +431,19 @@ bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const 
 	else
 		w->was_new = !may_be_in_history(runs, i);
 	return !w->was_new;
+}
+
+/* A server without quorum has no first read to compare with, so the clocks decide. A later date is a wrong clock. */
+bool job_may_be_deleted(
+	struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i, int64_t now_ms)
+{
+	if (!w->has_read)
+		w->forgotten_ms = runs->forgotten_ms;
+	if (i->is_rerun || runs->forgotten_ms == 0)
+		return false;
+	if (runs->forgotten_ms != w->forgotten_ms)
+		return true;
+	return i->barred_ms > 0 && i->invoked_ms <= runs->forgotten_ms && runs->forgotten_ms <= now_ms + JITTER_MS;
 }
 
 void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_invocation *i)
@@ -444,6 +472,24 @@ bool job_is_overtaken(const struct job_runs *runs, const struct job_invocation *
 bool job_is_superseded(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i)
 {
 	return has_key(i->key) && run != &runs->at[0] && runs->at[0].started_ms <= i->invoked_ms;
+}
+
+bool job_has_other_window(const struct job_runs *runs, const struct job_invocation *i)
+{
+	const struct job_run *newest = &runs->at[0];
+	const int64_t distance_ms = llabs(i->invoked_ms - newest->started_ms);
+
+	if (runs->count == 0 || i->is_rerun)
+		return false;
+	if (newest->state == JOB_ENDED && newest->exit_code != 0 && newest->failures == 0) /* it never started */
+		return false;
+	if (has_key(newest->key))
+		return !has_key(i->key) && distance_ms < i->within_ms;
+	if (!has_key(i->key) && i->within_ms >= runs->schedule.within_ms)
+		return false;
+	if (!has_key(i->key) && peer_id_eq(&newest->node, &i->node)) /* that server's schedule has been changed */
+		return false;
+	return distance_ms < runs->schedule.within_ms;
 }
 
 bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i)

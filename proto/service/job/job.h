@@ -4,11 +4,12 @@
  * The last runs of the job NAME are the stored value of the lease job.NAME, one line each, newest first:
  *
  *   KEY STARTED_MS STATE DURATION_MS EXIT_CODE FAILURES NODE [r] [d] [b] [zMINUTES] [lMS] [cHASH] [hTEXT] [fBASE64]
- *       [sMS] [gMS] [pMS] [wMS] [o]
+ *       [sMS] [gMS] [pMS] [wMS] [o] [xMS]
  *
  * Each optional field begins with a letter: `will_retry`, `is_dismissed`, `is_assumed`, `zone_min`, `late_ms`, and on
- * the first line `command`, the two parts of the history and the members of `schedule`. Earlier releases know only some
- * of them, and drop the others when they write.
+ * the first line `command`, the two parts of the history, the members of `schedule` and `forgotten_ms`. Earlier
+ * releases know only some of them, and drop the others when they write. A forgotten job without a later run has one
+ * line with the key "forgotten", which they take for a successful run.
  *
  * The history remembers every key in constant space. A key that is not listed has certainly not run if it is higher
  * than every key so far, or is missing from a Bloom filter of the evicted keys. Any other key is refused. So keys that
@@ -64,6 +65,8 @@ struct job_runs {
 	char highest[JOB_RANK_SIZE];    /* empty if there is no history */
 	uint8_t filter[JOB_FILTER_BYTES];
 	struct job_schedule schedule;
+	int64_t forgotten_ms;        /* when --forget last deleted the runs; 0: never */
+	struct peer_id forgotten_by; /* known only while there is no later run */
 };
 
 struct job_invocation {
@@ -83,6 +86,7 @@ struct job_invocation {
 struct job_watch {
 	bool was_new; /* its key had certainly not run */
 	bool has_read;
+	int64_t forgotten_ms;  /* as of the first read */
 	struct job_run first;  /* its run at the first read; zeros if there was none */
 	struct job_run anchor; /* the newest successful run; its key is empty if there was none */
 };
@@ -116,6 +120,10 @@ bool job_is_repeated_by_runner(const struct job_run *run, const struct job_invoc
 /* Call it after every read of the runs. Returns true if a run of the invocation's key may have been evicted. The
  * invocation must then end without running the command. */
 bool job_may_be_evicted(struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i);
+/* Call it after every read, before job_join_rerun(). Returns true if --forget may have deleted the invocation's run
+ * while it waited. It must then end likewise. */
+bool job_may_be_deleted(
+	struct job_watch *w, const struct job_runs *runs, const struct job_invocation *i, int64_t now_ms);
 /* Call it after every read too. An invocation with `is_rerun` loses that flag when another one has run the job since
  * its first read, so that several servers can be asked at once. `run` may be NULL. */
 void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_invocation *i);
@@ -124,6 +132,9 @@ void job_join_rerun(struct job_watch *w, const struct job_run *run, struct job_i
 bool job_is_superseded(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* For an invocation without a run: whether a later key has started while its server could not compete. */
 bool job_is_overtaken(const struct job_runs *runs, const struct job_invocation *i);
+/* For an invocation without a run: whether it and the newest run would be one run if both had the other's --within.
+ * Servers with different options for one job would otherwise both run it. */
+bool job_has_other_window(const struct job_runs *runs, const struct job_invocation *i);
 /* Whether `run` is known to have had another command line. Two jobs may then have the same name. */
 bool job_has_other_command(const struct job_runs *runs, const struct job_run *run, const struct job_invocation *i);
 /* Whether the invocation's run may be one that the voters forgot when they were restored at `restored_ms` (0: never).

@@ -98,7 +98,7 @@ class Once(unittest.TestCase):
         self.assertTrue(job["node_name"].endswith(runner.name))
         self.assertLess(abs(parse_time(job["started"]).timestamp() - time.time()), 86400, job)
 
-        self.assertEqual(self.finish(self.start(late, "--key", "another"))[0], [0])
+        self.assertEqual(self.finish(self.start(late, "--key", "another", "--rerun"))[0], [0])
         self.assertEqual(len(self.runners()), 2)
         late.ctl("once", self.job, "--forget")
         self.assertIsNone(self.listed())
@@ -272,7 +272,7 @@ class Once(unittest.TestCase):
                    for node, key in ((first, "v2"), (second, "v3"), (first, "v2"))]
         self.assertEqual([(a.out, a.code) for a in answers], [("v2\n", 0), ("v3\n", 0), ("", 1)])
 
-    @runs("give each job its own name")
+    @runs("give a job the same command line on all servers, and its own name")
     def test_two_jobs_with_one_name_are_noticed(self):
         first, second, _ = self.cluster
         for node, command, code, text in ((first, ["echo", "a"], 0, ""), (first, ["echo", "a"], 0, ""),
@@ -368,9 +368,50 @@ class Once(unittest.TestCase):
                               text=True) as forget:
             wait_until("it waits", lambda: any(x["lease"] == f"job.{self.job}" and x["here"] == "waiting"
                                                for x in second.rpc("lease.list")["leases"]))
+            self.assertIn("waiting until it no longer runs", forget.stderr.readline())
             self.gate.touch()
             self.assertIn("is not forgotten", forget.stderr.read())
         self.assertEqual((forget.returncode, self.finish(runner)[0], self.listed()["outcome"]), (75, [0], "succeeded"))
+
+    def test_a_waiting_invocation_does_not_repeat_a_forgotten_run(self):
+        first, second, _ = self.cluster
+        self.addCleanup(second.ctl, "node", "undrain")
+        second.ctl("node", "drain")
+        waiting = self.start(second, "--key", "a")
+        self.assertIn("this node is drained", waiting.stdout.readline())
+        waiting.send_signal(signal.SIGSTOP)  # it misses the result
+        self.addCleanup(waiting.send_signal, signal.SIGCONT)
+        second.kill()
+        self.assertEqual(self.finish(self.start(first, "--key", "a"))[0], [0])
+        first.ctl("once", self.job, "--forget")
+        second.start()
+        second.ctl("node", "undrain")
+        waiting.send_signal(signal.SIGCONT)
+        self.assertIn("was forgotten while this invocation waited", waiting.stdout.read())
+        self.assertEqual((waiting.wait(), len(self.runners())), (1, 1))
+        self.assertEqual(self.finish(self.start(second, "--key", "a"))[0], [0])
+        self.assertEqual(len(self.runners()), 2)
+
+    def test_within_and_key_do_not_both_run_a_job(self):
+        kinds = ["--within", "1h"], ["--key", "a"]
+        for first, second in kinds, kinds[::-1]:
+            self.assertEqual(self.finish(self.start(self.cluster[0], *first))[0], [0])
+            [code], [text] = self.finish(self.start(self.cluster[1], *second))
+            self.assertEqual((code, f"{first[0]}; give all servers the same options" in text), (1, True), text)
+            self.cluster[0].ctl("once", self.job, "--forget")
+        self.assertEqual(self.runners(), [self.cluster[0].name] * 2)
+
+    def test_a_shorter_window_on_another_server_does_not_repeat_a_run(self):
+        first, second, _ = self.cluster
+        self.assertEqual(self.finish(self.start(first, "--within", "1h"))[0], [0])
+        wait_until("it is refused", lambda: "another --within" in self.finish(self.start(second, "--within", "1s"))[1][0])
+        self.assertEqual(self.runners(), [first.name])
+        self.assertEqual((self.finish(self.start(first, "--within", "1s"))[0], len(self.runners())), ([0], 2))
+
+    def test_a_mistyped_rerun_keeps_the_outcome(self):
+        self.assertEqual(self.finish(self.start(self.cluster[0], "--key", "a"))[0], [0])
+        self.assertEqual(self.cluster[0].ctl("once", self.job, "--key", "a", "--rerun", "--", "no-such-program", check=False).code, 127)
+        self.assertEqual(self.listed()["outcome"], "succeeded")
 
     def test_a_drained_node_says_why_it_waits(self):
         node = self.cluster[0]
@@ -576,7 +617,7 @@ class Once(unittest.TestCase):
             drained.ctl("node", "undrain")
         [code], [text] = self.finish(frozen)
         self.assertEqual((code, self.runners()), (1, [active.name] * 9), text)
-        self.assertIn("outcome unknown", text)
+        self.assertRegex(text, "outcome unknown|a later key")  # the latter if it has resumed before the undrain
 
     def test_queued_invocations_are_limited_and_leave_room_for_operators(self):
         def take(lease: str) -> Any:
