@@ -12,6 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "cli/hello.h"
 #include "cli/absent.h"
 #include "cli/commands.h"
 #include "cli/param_error.h"
@@ -25,6 +26,7 @@
 #include "proto/rpc/errors.h"
 #include "proto/rpc/jsonrpc.h"
 #include "proto/rpc/methods.h"
+#include "proto/p2pos/author.h"
 #include "proto/view/operation.h"
 
 #define RETRY_MS 50 /* between two tries while --wait waits */
@@ -159,10 +161,9 @@ static int send_all(int fd, struct bytes b)
 }
 
 /* A notification, so that nothing is waited for. A daemon that does not know the parameter ignores it. */
-static void send_sudo_user(int fd)
+static void send_hello(const struct cli *c, int fd)
 {
-	const char *user = getenv("SUDO_USER");
-	json_t *params = user && *user && geteuid() == 0 ? json_pack("{s:s}", "user", user) : NULL;
+	json_t *params = hello_describe_caller(c);
 	json_t *hello = params ? rpc_notification("rpc.hello", params) : NULL;
 	struct buf out = BUF_INIT;
 
@@ -184,7 +185,7 @@ static int ensure_connected(struct cli *c, int64_t until, bool print)
 	if (code)
 		return code;
 	if (!ssh) /* on the server, `rpc bridge` does this */
-		send_sudo_user(fd);
+		send_hello(c, fd);
 	c->client = xcalloc(1, sizeof(*c->client));
 	c->client->ssh = ssh;
 	c->client->fd = ssh ? ssh_fd(ssh) : fd;
@@ -436,6 +437,23 @@ static int64_t find_grace_ms(const struct rpc_reply *r)
 	return view_is_same(view_read_publish_error(r->data).detail, RPC_DETAIL_CATCHING_UP) ? CATCH_UP_MS : 0;
 }
 
+/* A script must name the reason of the drain, pause or stop that it means. A person is asked instead. */
+static bool adopt_reason(struct cli *c, const struct rpc_reply *r)
+{
+	static char reason[AUTHOR_REASON_MAX + 1];
+	const char *own = view_read_own_reason(r->data);
+	char question[AUTHOR_REASON_MAX + 40];
+
+	if (!own || c->reason || c->yes || !author_reason_is_valid(bytes_str(own)))
+		return false;
+	(void)snprintf(question, sizeof(question), "Is this for your request '%s'? [y/N]", own);
+	if (!out_confirm(c, question, &(bool){false}))
+		return false;
+	(void)snprintf(reason, sizeof(reason), "%s", own);
+	c->reason = reason;
+	return true;
+}
+
 /* Asks once or, while --wait lasts, until the daemon is there and ready. */
 static int call(struct cli *c, const char *method, json_t *params, int64_t own_ms, bool print,
 	int64_t refused_until, json_t **ret_result, char *ret_reason)
@@ -484,7 +502,8 @@ static int call(struct cli *c, const char *method, json_t *params, int64_t own_m
 			(void)poll(NULL, 0, REFUSED_RETRY_MS);
 			continue;
 		}
-		if (r.code == RPC_ERR_NOT_READY && cli_clock_ms() < wait_until + (print ? find_grace_ms(&r) : 0)) {
+		if ((r.code == RPC_ERR_NOT_READY && cli_clock_ms() < wait_until + (print ? find_grace_ms(&r) : 0)) ||
+			(print && adopt_reason(c, &r))) {
 			rpc_reply_deinit(&r);
 			(void)poll(NULL, 0, RETRY_MS);
 			continue;

@@ -9,6 +9,8 @@
 #ifndef P2POS_CONTROL_CLIENT_H
 #define P2POS_CONTROL_CLIENT_H
 
+#include <errno.h>
+#include <signal.h>
 #include <jansson.h>
 
 #include "daemon/control/call.h"
@@ -48,6 +50,7 @@ struct client {
 	enum rpc_role role;
 	struct pipe_caller who;
 	char sudo_user[AUTHOR_NAME_MAX + 1]; /* from rpc.hello, and only if the client is root; "" = none */
+	pid_t script, process;               /* from rpc.hello; 0 = unknown */
 	struct list tickets; /* unfinished calls */
 	unsigned calls;      /* how many */
 	struct list batches; /* unfinished batches, the newest first */
@@ -104,5 +107,16 @@ void client_answer_line(struct client *c, struct batch *b, struct bytes line);
 
 /* Deadlines changed: a call ended, a subscription began. */
 void client_touch(struct client *c);
+
+/* A shell gives its process ID to its last command, so the client may also be what is left of that script. */
+static inline bool client_is_script(const struct client *c, pid_t script)
+{
+	return script > 0 && (script == c->script || script == c->process);
+}
+
+static inline bool client_script_runs(pid_t script)
+{
+	return script > 0 && (kill(script, 0) == 0 || errno == EPERM);
+}
 
 #endif

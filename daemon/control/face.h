@@ -120,6 +120,15 @@ struct service_lookup {
 		struct control *c, const struct validation_scope *scope, void (*on_done)(void *arg), void *arg);
 };
 
+#define DRAIN_SCRIPTS_MAX 16 /* that still run; a further one has only the request of its user */
+
+/* See daemon/api/cluster/drain_scripts.h. */
+struct drain_script {
+	pid_t pid;
+	bool relies;
+	char author[AUTHOR_TEXT_SIZE];
+};
+
 struct control_node {
 	struct feature_slot features[FEATURE_COUNT];
 	/* Each is set by its feature, and is NULL without it. */
@@ -203,6 +212,8 @@ struct control_node {
 		void *done_arg);
 	wall_t (*drained_at)(void *arg); /* WALL_ZERO: it is not drained */
 	struct author_list drain_users;  /* of the present drain, or of the one that is about to begin */
+	bool has_new_drain;              /* a drain has begun since the start */
+	struct drain_script drain_scripts[DRAIN_SCRIPTS_MAX];
 	char undrained_by[AUTHOR_TEXT_SIZE]; /* who has ended the last drain, or "" */
 
 	/* core_snapshot_in() with SNAPSHOT_LOCAL. The verdict is told once, now or later, also when

@@ -103,13 +103,20 @@ struct answer *operation_refuse_end(struct call *c, enum author_leave result, co
 	struct buf names = BUF_INIT;
 	char text[AUTHOR_TEXT_SIZE];
 	struct answer *refused;
+	const struct bytes caller = author_parse(bytes_str(call_author(c))).name;
+	json_t *own = NULL;
 	struct author a;
 
-	for (struct bytes rest = bytes_str(users->text); author_list_next(&rest, &a, NULL);)
+	for (struct bytes rest = bytes_str(users->text); author_list_next(&rest, &a, NULL);) {
 		(void)buf_printf(&names, "%s%s", names.len ? "; and " : "", author_write(a, text));
+		if (!own && !has_left && a.reason.len && bytes_eq(a.name, caller))
+			own = json_pack("{s:s%}", "own_reason", a.reason.at, a.reason.len);
+	}
 	if (has_left)
 		call_record_operation(c);
-	refused = call_fail_with(c, RPC_ERR_BUSY, NULL, "to override every user: --force", "%s %s %s %s %s",
+	if (own)
+		(void)buf_put_str(&names, "; if that is your request, give the same --reason");
+	refused = call_fail_with(c, RPC_ERR_BUSY, own, "to override every user: --force", "%s %s %s %s %s",
 		has_left ? "your part has ended, but" : "nothing was changed:", subject, has_left ? "is still" : "was",
 		state, buf_cstr(&names));
 	buf_deinit(&names);

@@ -75,7 +75,7 @@ struct operation {
 	const struct operation_candidate *candidates;
 	size_t candidate_count;
 	struct operation_change change; /* to publish */
-	bool is_forced;                 /* the operator accepts that a service without another candidate goes down */
+	bool is_forced; /* the operator accepts that a sole candidate stops, and that a paused service moves */
 };
 
 /* ---- the result ---- */

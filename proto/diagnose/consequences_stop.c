@@ -247,6 +247,12 @@ static void predict_held_service(struct consequences *list, const struct operati
 		add_outage(list, s, outcome);
 	if (outcome->reason == FORECAST_REASON_NO_PROMOTION)
 		return;
+	if (s->is_paused && !op->is_forced) {
+		consequences_add(list, CONSEQUENCE_PAUSED, SEVERITY_BLOCKING, s->name,
+			"service '%s' runs on this node and is paused, so it must not move until it is resumed",
+			s->name);
+		return;
+	}
 	if (s->is_paused) {
 		consequences_add(list, CONSEQUENCE_PAUSED, SEVERITY_WARNING, s->name,
 			"service '%s' is paused, but it moves to a standby all the same", s->name);
@@ -481,6 +487,8 @@ const struct consequence *consequences_find_drain_refusal(
 		if (f->is_drained) /* the other consequences have been accepted */
 			continue;
 		if (c->type == CONSEQUENCE_SERVICE_STOPS)
+			return c;
+		if (!waits && c->type == CONSEQUENCE_PAUSED)
 			return c;
 		if (!waits && follows_from_drain(c, f))
 			return c;

@@ -95,6 +95,11 @@ struct view_publish_error view_read_publish_error(const json_t *data)
 		.is_applied = json_is_true(json_object_get(data, "applied"))};
 }
 
+const char *view_read_own_reason(const json_t *data)
+{
+	return json_string_value(json_object_get(data, "own_reason"));
+}
+
 enum view_outcome view_read_outcome(const json_t *reply)
 {
 	const json_t *ok = json_object_get(reply, "ok");

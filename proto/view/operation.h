@@ -57,6 +57,8 @@ struct view_publish_error {
 
 /* `data` belongs to the error, and may be NULL. */
 struct view_publish_error view_read_publish_error(const json_t *data);
+/* The reason of the caller's own drain, pause or stop, if that is why a request was refused; otherwise NULL. */
+const char *view_read_own_reason(const json_t *data);
 
 /* The field `ok` of a reply, or of a handler's output. */
 enum view_outcome { VIEW_OUTCOME_UNKNOWN, VIEW_FAILED, VIEW_SUCCEEDED };

@@ -20,6 +20,7 @@
 #include "config/file.h"
 #include "proto/base/err.h"
 #include "proto/base/jsontext.h"
+#include "proto/p2pos/author.h"
 
 #define RECORD_PATH "/var/lib/p2pos-reboot.json" /* outside the directory that p2posd can write */
 #define LOCK_PATH   "/run/p2pos-reboot.lock"
@@ -32,11 +33,12 @@ struct reboot_record {
 	bool has_rebooted; /* it is from an earlier boot */
 	bool owns_drain;   /* the reboot has set the present drain */
 	json_int_t timeout_ms;
+	char reason[AUTHOR_REASON_MAX + 1]; /* of that drain, which the undrain must repeat */
 };
 
 static bool write_record(struct handler *h)
 {
-	json_t *json = json_pack("{s:s, s:I, s:I}", "boot_id", h->boot_id, "drained_sec",
+	json_t *json = json_pack("{s:s, s:s*, s:I, s:I}", "boot_id", h->boot_id, "reason", h->c->reason, "drained_sec",
 		(json_int_t)(h->request.was_drained ? 0 : h->drained_sec), "timeout_ms",
 		(json_int_t)h->local_timeout_ms);
 	struct buf text = BUF_INIT;
@@ -57,13 +59,14 @@ static struct reboot_record read_record(const struct handler *h)
 	json_t *json = json_input_load(RECORD_PATH, 0);
 	json_int_t drained_sec, timeout_ms;
 	struct reboot_record r = {0};
-	const char *boot_id;
+	const char *boot_id, *reason = "";
 
-	if (json_unpack(json, "{s:s, s:I, s:I}", "boot_id", &boot_id, "drained_sec", &drained_sec, "timeout_ms",
-		    &timeout_ms) == 0)
+	if (json_unpack(json, "{s:s, s?s, s:I, s:I}", "boot_id", &boot_id, "reason", &reason, "drained_sec",
+		    &drained_sec, "timeout_ms", &timeout_ms) == 0)
 		r = (struct reboot_record){.has_rebooted = strcmp(boot_id, h->boot_id) != 0,
 			.owns_drain = h->is_drained && drained_sec == h->drained_sec,
 			.timeout_ms = timeout_ms};
+	(void)snprintf(r.reason, sizeof(r.reason), "%s", reason);
 	json_decref(json);
 	return r;
 }
@@ -181,7 +184,9 @@ int reboot_local_resume(struct cli *c)
 	}
 	h.request.was_drained = !record.owns_drain;
 	reboot_set_deadlines(&h.request, wall_to_ms(cli_now()), record.timeout_ms);
+	c->reason = record.owns_drain && record.reason[0] ? record.reason : NULL;
 	reply = reboot_resume(&h);
+	c->reason = NULL;
 	forget_record(&h);
 	return finish(&h, reply);
 }

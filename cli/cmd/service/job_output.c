@@ -9,48 +9,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/process/caller.h"
 #include "cli/cli.h"
 #include "cli/process/tree.h"
 #include "config/file.h"
 #include "proto/base/number.h"
 
-#define REDIRECT_MS    500     /* from a shell's redirection to the start of this program */
-#define PROC_BYTES_MAX 4194304 /* a longer command line counts as that of a script */
-#define READER_MS      2000    /* for the shell to start the next program of a pipeline; `$(once)` has none */
+#define REDIRECT_MS    500  /* from a shell's redirection to the start of this program */
+#define READER_MS      2000 /* for the shell to start the next program of a pipeline; `$(once)` has none */
 #define READER_POLL_MS 10
 #define PATH_SIZE      48
 
 static bool is_same_file(const struct stat *a, const struct stat *b)
 {
 	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
-}
-
-/* The text is empty if the file cannot be read. */
-static struct buf read_process_file(long pid, const char *name)
-{
-	struct buf text = BUF_WITH_MAX(PROC_BYTES_MAX);
-	char path[PATH_SIZE];
-
-	(void)snprintf(path, sizeof(path), "/proc/%ld/%s", pid, name);
-	if (file_read(path, &text, NULL) != 0)
-		buf_reset(&text);
-	return text;
-}
-
-/* Skips wrappers such as sudo, which have this command's words, and subshells, which have those of their parent. */
-static long find_caller(long pid)
-{
-	struct buf status = read_process_file(pid, "status"), words = read_process_file(pid, "cmdline");
-	const char *field = strstr(buf_cstr(&status), "\nPPid:");
-	const long parent = field ? number_first(field + strlen("\nPPid:")) : 0;
-	struct buf parent_words = read_process_file(parent, "cmdline");
-	const bool is_skipped = words.len > 0 && (memmem(words.data, words.len, "\0once", sizeof("\0once")) ||
-							 bytes_eq(buf_bytes(&words), buf_bytes(&parent_words)));
-
-	buf_deinit(&status);
-	buf_deinit(&words);
-	buf_deinit(&parent_words);
-	return is_skipped ? find_caller(parent) : pid;
 }
 
 /* /etc/shells may be missing, and also lists programs such as tmux. */
@@ -93,7 +65,7 @@ static bool writes_to(long pid, const struct stat *out)
 static void wait_until_asleep(long shell, int64_t until)
 {
 	for (bool is_busy = true; is_busy && cli_clock_ms() < until;) {
-		struct buf status = read_process_file(shell, "status");
+		struct buf status = caller_read_file(shell, "status");
 
 		is_busy = strstr(buf_cstr(&status), "\nState:\tR") || strstr(buf_cstr(&status), "\nState:\tD");
 		buf_deinit(&status);
@@ -115,7 +87,7 @@ static struct buf find_reader(long shell, const struct stat *pipe)
 		if (stat(path, &in) != 0 || !is_same_file(&in, pipe) || is_shell(below.at[i].pid))
 			continue;
 		buf_deinit(&words);
-		words = read_process_file(below.at[i].pid, "cmdline");
+		words = caller_read_file(below.at[i].pid, "cmdline");
 	}
 	tree_deinit(&below);
 	return words;
@@ -135,7 +107,7 @@ static bool is_logger(struct buf *words)
  * are no shells, and a shell that they start writes to their pipe itself. */
 static bool is_data_pipe(const struct stat *out)
 {
-	const long caller = find_caller(getppid());
+	const long caller = caller_find("once").pid;
 	const int64_t until = cli_clock_ms() + READER_MS;
 	struct buf reader;
 	bool is_log;

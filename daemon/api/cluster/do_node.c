@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "daemon/api/cluster/drain_run.h"
+#include "daemon/api/cluster/drain_scripts.h"
 #include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/node_status.h"
@@ -198,18 +199,24 @@ static bool note_drain_user(struct call *c, bool *ret_is_new)
 {
 	struct control *control = call_client(c)->control;
 	struct control_node *n = control->node;
+	size_t had;
 
 	*ret_is_new = false;
 	if (!is_drained(n) && !control->plain_drain && !drain_run_is_running(control)) {
 		n->drain_users.text[0] = n->undrained_by[0] = '\0';
+		n->has_new_drain = true;
+		memset(n->drain_scripts, 0, sizeof(n->drain_scripts));
 	} else if (call_flag(c, "borrow") || call_flag(c, "permanent")) { /* these callers will not undrain */
 		return true;
 	}
 	if (is_drained(n) && !n->drain_users.text[0])
 		n->drain_users = (struct author_list){AUTHOR_UNKNOWN};
 	n->describe(n->arg);
-	*ret_is_new = !author_list_has(&n->drain_users, call_author(c));
-	return author_list_join(&n->drain_users, call_author(c), NULL);
+	had = strlen(n->drain_users.text);
+	if (!author_list_join(&n->drain_users, call_author(c), NULL))
+		return false;
+	*ret_is_new = strlen(n->drain_users.text) > had;
+	return true;
 }
 
 static struct answer *drain_node(struct call *c)
@@ -218,6 +225,7 @@ static struct answer *drain_node(struct call *c)
 	const bool waits = call_flag(c, "safe");
 	struct answer *refused;
 	bool is_new_user;
+	pid_t new_script;
 
 	/* A caller that sets one of these expects the checks. */
 	for (size_t i = 0; !waits && i < sizeof(needs_safe) / sizeof(needs_safe[0]); i++)
@@ -228,9 +236,10 @@ static struct answer *drain_node(struct call *c)
 		return refused;
 	if (!note_drain_user(c, &is_new_user))
 		return call_fail(c, RPC_ERR_BUSY, "the drain of this node has no room for another user");
-	restart_turn_leave(c); /* a drain takes its own turn */
+	new_script = drain_scripts_join(c);
+	restart_turn_pass(c); /* a drain takes its own turn */
 	if (waits || (!call_flag(c, "force") && drain_run_is_immediate(call_client(c)->control)))
-		return drain_run_join(c, is_new_user);
+		return drain_run_join(c, is_new_user, new_script);
 	return plain_drain_set(c, true);
 }
 
@@ -241,20 +250,33 @@ struct answer *do_NODE_DRAIN(struct call *c)
 	return call_after_validation(c, &(struct validation_scope){.held_services = true}, drain_node);
 }
 
+/* Root without sudo, for a drain that has outlasted a start of p2posd. */
+static bool may_be_boot_unit(const struct call *c)
+{
+	return call_is_from_system(c) && !call_node(c)->has_new_drain;
+}
+
 struct answer *do_NODE_UNDRAIN(struct call *c)
 {
 	struct control_node *n = call_client(c)->control->node;
 	enum author_leave result = AUTHOR_LEAVE_ENDS;
+	const pid_t other = is_drained(n) && !call_flag(c, "force") ? drain_scripts_leave(c) : 0;
 
+	if (other)
+		return call_fail_with(c, RPC_ERR_BUSY, NULL, "to override every user: --force",
+			"your part has ended, but process %d has drained this node too, and still runs", (int)other);
 	if (is_drained(n) && !call_flag(c, "force"))
-		result = author_list_leave(&n->drain_users, call_author(c), call_is_from_system(c));
+		result = author_list_leave(&n->drain_users, call_author(c), may_be_boot_unit(c));
 	if (result != AUTHOR_LEAVE_ENDS) {
 		n->describe(n->arg);
 		return operation_refuse_end(c, result, &n->drain_users, "this node", "drained");
 	}
 	if (is_drained(n))
 		(void)text_copy(n->undrained_by, sizeof(n->undrained_by), bytes_str(call_author(c)));
-	restart_turn_leave(c);
+	if (is_drained(n))
+		restart_turn_pass(c);
+	else
+		restart_turn_leave(c);
 	return plain_drain_set(c, false);
 }
 

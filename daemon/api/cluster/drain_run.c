@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/api/cluster/drain_scripts.h"
 #include "daemon/control/client.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/server.h"
@@ -33,6 +34,7 @@ struct caller {
 	bool takes_progress; /* a request over libp2p would take the first notification for its response */
 	bool knows_reason;
 	char new_user[AUTHOR_TEXT_SIZE]; /* whom this call has added to the drain, or "" */
+	pid_t new_script;                /* likewise, or 0 */
 };
 
 struct drain_run {
@@ -109,8 +111,9 @@ static json_t *encode_failure(const struct drain_run *r)
 }
 
 /* The last user stays in the list, because only an undrain ends the drain. */
-static void withdraw_user(struct control_node *n, const char *user)
+static void withdraw_user(struct control_node *n, const char *user, pid_t script)
 {
+	drain_scripts_withdraw(n, script);
 	if (!user[0])
 		return;
 	(void)author_list_leave(&n->drain_users, user, false);
@@ -123,7 +126,7 @@ static void fail_caller(const struct drain_run *r, const struct caller *caller)
 	const char *text = json_string_value(message);
 	struct ticket *t = caller->ticket;
 
-	withdraw_user(r->control->node, caller->new_user);
+	withdraw_user(r->control->node, caller->new_user, caller->new_script);
 	switch (r->outcome) {
 	case RUN_NO_SUCCESSOR:
 		ticket_fail_with(t, RPC_ERR_TIMEOUT, json_pack("{s:s}", "detail", "no_successor"), LIST_HINT, "%s",
@@ -444,7 +447,7 @@ static mono_t choose_deadline(struct call *c, int64_t timeout_ms)
 	return timeout_ms ? mono_add_ms(now, timeout_ms) : MONO_NEVER;
 }
 
-struct answer *drain_run_join(struct call *c, bool is_new_user)
+struct answer *drain_run_join(struct call *c, bool is_new_user, pid_t new_script)
 {
 	enum operation_kind kind = call_flag(c, "permanent") ? OPERATION_LEAVE : OPERATION_DRAIN;
 	struct control *control = call_client(c)->control;
@@ -462,7 +465,7 @@ struct answer *drain_run_join(struct call *c, bool is_new_user)
 	if (!refused)
 		refused = refuse_join(c, r, kind);
 	if (refused) {
-		withdraw_user(control->node, new_user);
+		withdraw_user(control->node, new_user, new_script);
 		return refused;
 	}
 	r->rules.is_forced |= call_flag(c, "force");
@@ -472,6 +475,7 @@ struct answer *drain_run_join(struct call *c, bool is_new_user)
 	}
 	caller = &r->callers[r->caller_count++];
 	*caller = (struct caller){
+		.new_script = new_script,
 		.deadline = choose_deadline(c, (int64_t)timeout_ms),
 		.takes_progress = !call_client(c)->page && !r->rules.is_immediate};
 	memcpy(caller->new_user, new_user, sizeof(new_user));

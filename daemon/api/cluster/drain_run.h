@@ -13,7 +13,7 @@
 #define DRAIN_PAGE_MS     25000 /* a request over libp2p must be answered within ASK_ANSWER_MS */
 
 /* Handles node.drain with the parameter `safe`, and without it while an immediate drain runs. */
-struct answer *drain_run_join(struct call *c, bool is_new_user);
+struct answer *drain_run_join(struct call *c, bool is_new_user, pid_t new_script);
 
 /* Continues a node.drain without `safe` that has passed its check, until the services work elsewhere. It goes on if the
  * caller disconnects, whose session may have used a virtual IP. Returns false, and takes neither the ticket nor the

@@ -42,7 +42,9 @@ static struct refusal find_refusal(const struct control_node *n, const struct op
 
 	if (outage)
 		r.text = json_sprintf("%s: %s", facts.is_drained ? "not safe to stop" : "not drained", outage->text);
-	if (outage && node_facts_find_service(&facts, outage->subject))
+	if (outage && outage->type == CONSEQUENCE_PAUSED)
+		r.hint = "resume the service first; to move it anyway: --force";
+	else if (outage && node_facts_find_service(&facts, outage->subject))
 		r.hint = rpc_error_find(RPC_ERR_OUTAGE)->hint;
 	else if (outage && outage->type == CONSEQUENCE_LOSES_QUORUM)
 		r.hint = "to proceed anyway: --force";

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* rpc.* and events.*: the control socket about itself. */
+#include <limits.h>
 #include <unistd.h>
 
 #include "config/revision.h"
@@ -37,6 +38,10 @@ struct answer *do_RPC_HELLO(struct call *c)
 
 	if (call_text(c, "user") && !client->page && client->who.uid == 0)
 		(void)text_copy(client->sudo_user, sizeof(client->sudo_user), bytes_str(call_text(c, "user")));
+	if (call_param(c, "script") && !client->page) {
+		client->script = (pid_t)(json_integer_value(call_param(c, "script")) & INT_MAX);
+		client->process = (pid_t)(json_integer_value(call_param(c, "process")) & INT_MAX);
+	}
 	if (call_text(c, "version")) {
 		log_debug("CONTROL", "hello", kv_bytes("version", bytes_str(call_text(c, "version"))));
 		client->version_rank = version_rank(bytes_str(call_text(c, "version")));

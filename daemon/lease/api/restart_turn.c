@@ -30,6 +30,7 @@ struct restart_turn {
 	mono_t began;
 	int64_t length_ms;
 	struct author_list users; /* who have got a yes; empty after a restart of p2posd */
+	pid_t script;             /* that has got the last yes, or 0 */
 	bool is_held;
 	bool is_local;   /* no other node depends on this one, so the turn needs no lease */
 	bool is_upgrade; /* it bars no work, and ends when p2posd is back */
@@ -73,6 +74,7 @@ static const char *name_user(const struct call *c, char to[AUTHOR_TEXT_SIZE])
 
 static void add_user(const struct call *c, struct restart_turn *t)
 {
+	t->script = call_client(c)->script;
 	(void)author_list_join(
 		&t->users, name_user(c, (char[AUTHOR_TEXT_SIZE]){0}), NULL); /* it holds at least seven */
 }
@@ -84,6 +86,15 @@ void restart_turn_leave(const struct call *c)
 
 	if (t && author_list_leave(&t->users, name_user(c, (char[AUTHOR_TEXT_SIZE]){0}), false) == AUTHOR_LEAVE_ENDS)
 		restart_turn_end(control);
+}
+
+void restart_turn_pass(const struct call *c)
+{
+	const struct client *client = call_client(c);
+	const struct restart_turn *t = client->control->restart_turn;
+
+	if (t && (!client->script || client_is_script(client, t->script) || !client_script_runs(t->script)))
+		restart_turn_leave(c);
 }
 
 void restart_turn_notify(struct control *c, const struct leases_decision *d)

@@ -15,6 +15,8 @@
 void restart_turn_end(struct control *c);
 /* The same, unless another user than the caller relies on the turn. */
 void restart_turn_leave(const struct call *c);
+/* The same for a drain and its end, which leave the turn of another script that still runs. */
+void restart_turn_pass(const struct call *c);
 /* Ends the turn if an operator releases its lease. */
 void restart_turn_notify(struct control *c, const struct leases_decision *d);
 /* Whether this server is about to shut down, which would cut off work that starts now. */

@@ -168,8 +168,8 @@ struct users {
 	bool is_full;
 };
 
-/* `current` is the pause or stop that applies, or NULL. A restart is not meant to end one, not even as root. */
-static struct users change_users(struct call *c, const struct record *current, bool on, bool is_restart)
+/* `current` is the pause or stop that applies, or NULL. */
+static struct users change_users(struct call *c, const struct record *current, bool on)
 {
 	struct users u = {.result = AUTHOR_LEAVE_ENDS};
 
@@ -178,7 +178,7 @@ static struct users change_users(struct call *c, const struct record *current, b
 	else if (current && on)
 		u.list = (struct author_list){AUTHOR_UNKNOWN};
 	if (!on && !call_flag(c, "force"))
-		u.result = author_list_leave(&u.list, call_author(c), call_is_from_system(c) && !is_restart);
+		u.result = author_list_leave(&u.list, call_author(c), false);
 	if (u.result != AUTHOR_LEAVE_ENDS)
 		return u;
 	if (!on)
@@ -187,13 +187,16 @@ static struct users change_users(struct call *c, const struct record *current, b
 	return u;
 }
 
-/* A restart would interrupt the work for which other users have paused the service. */
-static bool is_foreign_pause(struct call *c, const struct record *pause, struct author_list *ret)
+/* A restart would interrupt the work for which others have paused or stopped the service. */
+static bool has_other_request(struct call *c, const struct record *state, struct author_list *ret)
 {
-	if (!pause || !pause->author || call_flag(c, "force"))
+	struct author_list rest;
+
+	if (!state || !state->author || call_flag(c, "force"))
 		return false;
-	(void)text_copy(ret->text, sizeof(ret->text), bytes_str(pause->author));
-	return !author_list_has(ret, call_author(c));
+	(void)text_copy(ret->text, sizeof(ret->text), bytes_str(state->author));
+	rest = *ret;
+	return author_list_leave(&rest, call_author(c), false) != AUTHOR_LEAVE_ENDS;
 }
 
 static struct answer *refuse_user(struct call *c)
@@ -214,7 +217,7 @@ static struct answer *set_paused(struct call *c, bool on)
 		return refused;
 	if (!registry_get(node_read_services(n), name, loop_now(n->loop), &v))
 		return refuse_unknown(c, name);
-	users = change_users(c, v.pause, on, false);
+	users = change_users(c, v.pause, on);
 	if (users.is_full)
 		return refuse_user(c);
 	err = service_drive_pause(
@@ -353,9 +356,11 @@ static struct answer *give_order(struct call *c, enum order_kind kind, json_t *w
 	refused = kind != ORDER_STOP && v.is_stopped ? refuse_short_start(c, name) : NULL;
 	if (refused)
 		return refused;
-	if (kind == ORDER_RESTART && is_foreign_pause(c, v.pause, &users.list))
+	if (kind == ORDER_RESTART && has_other_request(c, v.pause, &users.list))
 		return operation_refuse_end(c, AUTHOR_LEAVE_FOREIGN, &users.list, name, "paused");
-	users = change_users(c, v.stop, kind == ORDER_STOP, kind == ORDER_RESTART);
+	if (kind == ORDER_RESTART && has_other_request(c, v.stop, &users.list))
+		return operation_refuse_end(c, AUTHOR_LEAVE_FOREIGN, &users.list, name, "stopped");
+	users = change_users(c, v.stop, kind == ORDER_STOP);
 	if (users.is_full)
 		return refuse_user(c);
 	if (users.result == AUTHOR_LEAVE_SHARED &&

@@ -141,6 +141,7 @@ class Matrix(Trio):
         self.lose_standby()
         self.assertEqual(self.a.ctl("node", "drain", "--dry-run", check=False).code, 1)
 
+    @runs("resume the service first; to move it anyway: --force")
     def test_a_pause(self) -> None:
         self.c.rpc("service.pause", service="web")
         self.wait(paused=True)
@@ -152,11 +153,15 @@ class Matrix(Trio):
         self.wait(state="running", holder=self.b.peer_id, standbys=1)
         self.assertEqual(types(self.c.rpc("lease.move", lease="web")["warnings"]), ["paused"])
         self.wait(state="running", holder=self.a.peer_id, standbys=1)
-        self.assertEqual(types(self.a.json("can", "restart", "--hold=0")["warnings"]), ["paused"])
-        self.assertEqual(types(self.a.json("node", "drain", "--wait")["warnings"]), ["paused"])
+        for code, *command in (1, "can", "restart", "--hold=0"), (1, "node", "drain"), (75, "node", "drain", "--wait", "--timeout=1s"):
+            refused = self.a.ctl(*command, check=False)
+            self.assertEqual((refused.code, "is paused" in refused.out + refused.err), (code, True), refused.err)
+        refused = self.a.ctl("node", "drain", check=False)
+        self.assertEqual(types(self.a.json("node", "drain", "--wait", "--force")["warnings"]), ["paused"])
+        mark_followed(refused.err)
         self.a.rpc("node.undrain")
         self.wait(state="running", holder=self.b.peer_id, standbys=1)
-        self.assertEqual(types(self.b.rpc("node.drain")["warnings"]), ["paused"])
+        self.assertEqual(types(self.b.rpc("node.drain", force=True)["warnings"]), ["paused"])
 
     def test_quorum(self) -> None:
         key = ("--admin-key", self.cluster.admin_key)

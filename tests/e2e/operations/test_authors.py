@@ -2,6 +2,7 @@
 """Each change has an author and a reason, which every member shows."""
 import json
 import pwd
+import subprocess
 import unittest
 
 from lib.abilities import needs
@@ -9,6 +10,7 @@ from lib.advice import Console, find_hint, runs
 from lib.leases import read_leases, wait_settled
 from lib.older import restart_as_older
 from lib.services import Service
+from lib.terminal import Terminal
 from p2pos import P2POSCTL, Cluster, Node, needs_older, run, wait_until
 
 ALICE, BOB = {"SUDO_USER": "alice"}, {"SUDO_USER": "bob"}
@@ -64,7 +66,8 @@ class Authors(unittest.TestCase):
         self.assertNotIn("shpo", a.ctl("timeline").out)
         self.assertEqual(b.rpc("service.get", service="shop")["stopped_by"][0]["peer_id"], a.peer_id)
         self.assertIn("nothing was changed: this node was drained by bob", c.ctl("node", "undrain", env=ALICE, check=False).err)
-        c.ctl("node", "undrain")  # as a unit at boot
+        self.assertEqual(c.ctl("node", "undrain", check=False).code, 75)
+        c.ctl("node", "undrain", "--reason", "ticket 4711")  # as a unit at boot
 
     def test_a_user_or_a_hook_does_not_end_the_pause_or_stop_of_another_user(self) -> None:
         a, b, _ = self.cluster
@@ -75,11 +78,13 @@ class Authors(unittest.TestCase):
             self.assertIn(f"nothing was changed: shop was {state} by alice: migration",
                           b.ctl("service", end, "shop", env=BOB, check=False).err)
             self.assertEqual(b.ctl("service", "restart", "shop", check=False).code, 75)
+            self.assertEqual(b.ctl("service", end, "shop", "--reason", "migration", check=False).code, 75)
             b.ctl("service", begin, "shop", env=BOB)
             wait_shown(a, f"shop was {state} by bob on web2", "status")
+            self.assertEqual(b.ctl("service", "restart", "shop", env=BOB, check=False).code, 75)
             self.assertIn(f"your part has ended, but shop is still {state} by bob",
-                          a.ctl("service", end, "shop", env=ALICE, check=False).err)
-            self.assertIn((f"service.{end}", "shop", "alice", None), read_operations(a))
+                          a.ctl("service", end, "shop", "--reason", "migration", env=ALICE, check=False).err)
+            self.assertIn((f"service.{end}", "shop", "alice", "migration"), read_operations(a))
             wait_until("only bob remains", lambda state=state: [
                 (x["author"], x["peer_id"]) for x in b.rpc("service.get", service="shop")[f"{state}_by"]] == [("bob", b.peer_id)])
             b.ctl("service", end, "shop", env=BOB)
@@ -112,10 +117,10 @@ class Authors(unittest.TestCase):
         a, b, _ = self.cluster
         for first, last, name in (ALICE, BOB, "bob"), (BOB, ALICE, "alice"):
             a.ctl("node", "drain", env=ALICE)
-            a.ctl("node", "drain", "--wait", "--reason", "new disk", env=BOB)
+            a.ctl("node", "drain", "--wait", env=BOB)
             a.stop()
             a.start()
-            wait_shown(b, "Note: web1 was drained by alice\nNote: web1 was drained by bob: new disk\n", "status")
+            wait_shown(b, "Note: web1 was drained by alice\nNote: web1 was drained by bob\n", "status")
             self.assertIn(f"your part has ended, but this node is still drained by {name}",
                           a.ctl("node", "undrain", env=first, check=False).err)
             wait_until("only one user remains", lambda: b.ctl("status", check=False).out.count("was drained by") == 1)
@@ -135,6 +140,56 @@ class Authors(unittest.TestCase):
         Console(a).follow(find_hint(FORCE, refused), after="p2posctl node undrain")
         self.assertIsNone(a.status()["node"]["drained_at"])
 
+    def test_a_script_does_not_end_what_its_user_has_begun_for_a_reason(self) -> None:
+        a, _, _ = self.cluster
+        Service(self, "shop").add(self.cluster[2], "running")
+        for begin, end in (["node", "drain"], ["node", "undrain"]), (["service", "pause", "shop"], ["service", "resume", "shop"]):
+            a.ctl(*begin, "--reason", "new disk")
+            for _ in range(2):
+                a.ctl(*begin)
+            for reason in [], [], ["--reason", "cron"]:
+                refused = a.ctl(*end, *reason, check=False)
+                self.assertEqual((refused.code, "new disk" in refused.err), (75, True), refused.err)
+            self.assertIn("give the same --reason", refused.err)
+            if "pause" in begin:
+                self.assertEqual(a.ctl("service", "restart", "shop", "--reason", "cron", check=False).code, 75)
+            a.ctl(*end, "--reason", "new disk")
+            a.ctl(*begin, "--reason", "new disk")
+            for answer, code in ("n", 75), ("y", 0):
+                screen = Terminal([P2POSCTL, "--socket", a.socket, *end])
+                screen.wait("for your request 'new disk'")
+                screen.press(f"{answer}\r")
+                self.assertEqual(screen.end(), code)
+
+    def test_a_script_does_not_end_the_drain_or_the_turn_of_one_that_still_runs(self) -> None:
+        a, b, _ = self.cluster
+
+        def start(first: str, last: str = "true") -> subprocess.Popen[str]:
+            ask = f"timeout 600 {P2POSCTL} -q --socket {a.socket}"
+            script = self.enterContext(subprocess.Popen(["sh", "-c", f"{ask} {first}; echo $?; read -r _; exec {last.replace('ASK', ask)}"],
+                                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+            self.assertEqual(script.stdout.readline(), "0\n")
+            return script
+
+        def finish(script: subprocess.Popen[str]) -> int:
+            script.communicate("\n")
+            return script.returncode
+
+        for order in (0, 1), (1, 0):
+            scripts = [start("node drain --wait", "ASK node undrain") for _ in order]
+            self.assertEqual([finish(scripts[i]) for i in order], [75, 0])
+        self.assertEqual(finish(start("node drain --wait")), 0)  # it has ended, so the next one is its repetition
+        self.assertEqual(finish(start("node drain --wait", "ASK node undrain")), 0)
+        idle = start("node drain --wait")
+        a.ctl("node", "undrain")
+        finish(idle)
+        restarting = start("can restart")
+        self.assertEqual(finish(start("node drain --wait", "ASK node undrain")), 0)
+        self.assertEqual(b.ctl("can", "restart", "--hold=0", check=False).code, 1)
+        a.ctl("node", "undrain")
+        wait_until("the turn is cancelled", lambda: b.ctl("can", "restart", "--hold=0", check=False).code == 0)
+        finish(restarting)
+
     def test_a_drain_that_fails_leaves_only_the_users_that_it_has_found(self) -> None:
         a, b, _ = self.cluster
         b.stop()
@@ -142,7 +197,8 @@ class Authors(unittest.TestCase):
         a.ctl("node", "drain", "--force", env=ALICE)
         for user in BOB, ALICE:
             self.assertEqual(a.ctl("node", "drain", "--wait", "--timeout", "1s", env=user, check=False).code, 75)
-        self.assertIn("was drained by alice", a.ctl("node", "undrain", env=BOB, check=False).err)
+        for user in BOB, {}:
+            self.assertIn("was drained by alice", a.ctl("node", "undrain", env=user, check=False).err)
         a.ctl("node", "undrain", env=ALICE)
 
     def test_the_histories_keep_the_error_of_a_check_and_the_name_of_a_removed_member(self) -> None:

@@ -303,6 +303,11 @@ test ! -e {s.inhibited} && touch {s.asked}
         self.assertEqual((self.list_drained(), list((second.node.dir / "lib").iterdir())), ([], []))
         self.assertIsNone(c.node.rpc("lease.value", lease="restart")["value"])
 
+    def test_the_drain_of_a_user_with_a_reason_ends_after_the_boot(self):
+        b = self.servers[1]
+        self.reboot(b, self.type(b, "SUDO_USER=alice p2posctl node reboot --yes --reason kernel"))
+        self.assertEqual((self.resume(b).wait(PATIENCE), self.list_drained()), (0, []))
+
     def test_the_drain_of_an_operator_survives(self):
         b = self.servers[1]
         b.node.ctl("node", "drain", "--wait")

@@ -40,7 +40,7 @@ static void each_operation_meets_each_hazard(void **state)
 		{"oo", "Hn", false, "!no_standby", "", "!no_standby", "!no_standby"},
 		{"oo", "Hx", false, "!no_standby", "", "!no_standby", "!no_standby"},
 		{"oo", "H", false, "!service_stops", "", "!service_stops", "!no_standby"},
-		{"oo", "Hs", true, "paused", "", "paused", "!paused"},
+		{"oo", "Hs", true, "!paused", "", "!paused", "!paused"},
 		{"oo", "Hn", true, "!no_standby", "", "!no_standby", "!paused !no_standby"},
 		{"oo", "sH", false, "last_standby", "", "last_standby", "service_moves"},
 		{"oo", "sn", false, "!no_standby", "", "!no_standby", "!no_holder"},
@@ -268,6 +268,7 @@ static bool check_random_stop(struct rng *rng)
 
 		if (goes_down || (runs_here && f.services[i].is_paused))
 			assert_true(is_named(&list, names[i]));
+		loses_standby |= runs_here && f.services[i].is_paused && !is_forced; /* which blocks likewise */
 		loses_standby |= goes_down && (!is_forced || strlen(roles[i]) > 1);
 		survives_without_quorum &= has_tiebreaker[i] && strcmp(others, "o") == 0;
 	}

@@ -7,7 +7,8 @@
 #include "proto/trust/system_keys.h"
 #include "tests/lib/p2ptest.h"
 
-#define ROOT 0
+#define ROOT  0
+#define PLAIN 2 /* the other user without a reason */
 
 static const char *const authors[] = {"by root", "by alice: new disk", "by al", "by bob: by alice"};
 
@@ -44,7 +45,7 @@ static void a_drain_lasts_while_another_user_relies_on_it(void **state)
 			assert_true(author_list_join(&u, authors[who], NULL));
 			users |= 1U << who;
 			has_root_joined |= who == ROOT;
-		} else if (!others || (who == ROOT && !has_root_joined && __builtin_popcount(others) == 1)) {
+		} else if (!others || (who == ROOT && !has_root_joined && others == 1U << PLAIN)) {
 			assert_int_equal(author_list_leave(&u, authors[who], who == ROOT), AUTHOR_LEAVE_ENDS);
 			users = 0;
 			continue;
@@ -78,7 +79,34 @@ static void a_full_list_omits_a_reason_and_then_refuses_a_user(void **state)
 	assert_int_equal(strlen(u.text), AUTHOR_LIST_SIZE - 1);
 	assert_string_equal(strrchr(u.text, '\n'), "\nby c");
 	assert_false(author_list_join(&u, "by d", NULL));
-	assert_true(author_list_join(&u, "by a", NULL));
+	assert_false(author_list_join(&u, "by a", NULL));
+	assert_true(author_list_join(&u, "by c: no room", NULL));
+}
+
+static void each_reason_of_a_user_is_a_request(void **state)
+{
+	struct author_list u = {"by root: new disk"};
+
+	(void)state;
+	for (int night = 0; night < 3; night++) {
+		assert_true(author_list_join(&u, "by root", NULL));
+		assert_true(author_list_join(&u, "by root", NULL));
+		assert_true(author_list_join(&u, "by root: kernel", NULL));
+		assert_int_equal(author_list_leave(&u, "by root", true), AUTHOR_LEAVE_SHARED);
+		assert_int_equal(author_list_leave(&u, "by root: kernel", true), AUTHOR_LEAVE_SHARED);
+		assert_int_equal(author_list_leave(&u, "by root", true), AUTHOR_LEAVE_FOREIGN);
+		assert_int_equal(author_list_leave(&u, "by root: kernel", true), AUTHOR_LEAVE_FOREIGN);
+	}
+	assert_int_equal(author_list_leave(&u, "by root: new disk", true), AUTHOR_LEAVE_ENDS);
+	u = (struct author_list){"by al: new disk"};
+	assert_int_equal(author_list_leave(&u, "by al: kernel", false), AUTHOR_LEAVE_FOREIGN);
+	assert_int_equal(author_list_leave(&u, "by al", false), AUTHOR_LEAVE_FOREIGN);
+	assert_int_equal(author_list_leave(&u, "by root", true), AUTHOR_LEAVE_FOREIGN);
+	assert_int_equal(author_list_leave(&u, "by root: new disk", true), AUTHOR_LEAVE_ENDS);
+	u = (struct author_list){"by al"};
+	assert_int_equal(author_list_leave(&u, "by al: done", false), AUTHOR_LEAVE_ENDS);
+	u = (struct author_list){"by al: new disk\nby al: kernel"};
+	assert_int_equal(author_list_leave(&u, "by al", false), AUTHOR_LEAVE_FOREIGN);
 }
 
 static void a_full_list_fits_into_the_largest_metadata(void **state)
@@ -117,6 +145,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_drain_lasts_while_another_user_relies_on_it),
+		cmocka_unit_test(each_reason_of_a_user_is_a_request),
 		cmocka_unit_test(a_full_list_omits_a_reason_and_then_refuses_a_user),
 		cmocka_unit_test(a_full_list_fits_into_the_largest_metadata),
 	};
