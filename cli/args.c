@@ -266,6 +266,12 @@ static int unknown_option(struct cli *c, const char *word)
 	return out_fail(c, CLI_USAGE, hint, "unknown option '%s'", word);
 }
 
+/* An empty one, as from "$UNSET", would be a prefix of every ID. */
+static bool is_identifier(const char *placeholder)
+{
+	return strcmp(placeholder, "ID") == 0 || strcmp(placeholder, "NODE") == 0 || strstr(placeholder, "HASH");
+}
+
 /* One word that begins with '-'. Takes the next word of argv where its value stands there. */
 static int parse_option(struct cli *c, char **argv, int argc, int *at)
 {
@@ -291,6 +297,8 @@ static int parse_option(struct cli *c, char **argv, int argc, int *at)
 			return out_fail(c, CLI_USAGE, NULL, "--%s needs a value: %s", o->name, o->value);
 		value = argv[++*at];
 	}
+	if (value && !*value && is_identifier(o->value))
+		return out_fail(c, CLI_USAGE, NULL, "--%s needs a value: %s", o->name, o->value);
 	if (!value)
 		value = (char *)(uintptr_t)word + strlen(word); /* an empty one */
 	return own >= 0 ? set_own(c, own, value, *at) : set_global(c, o, value);

@@ -48,6 +48,21 @@ static bool leaves_cluster_network(const struct node *n, const struct config *fr
 	return has_member && config_count_listeners(fresh) > 0;
 }
 
+static bool has_fixed_port(const struct config *cfg)
+{
+	for (size_t i = 0; i < cfg->listen_count; i++)
+		if (cfg->listen[i].port != 0)
+			return true;
+	return false;
+}
+
+/* Port 0 is another one after each start, so members that restart together would not find each other. */
+static bool gives_up_fixed_port(const struct node *n, const struct config *fresh)
+{
+	return config_count_listeners(fresh) > 0 && !has_fixed_port(fresh) && has_fixed_port(n->config) &&
+	       self_check_has_remote_member(n);
+}
+
 /* An unchanged setting passes, because a node that waits for its address must still accept other changes. */
 static bool check_listen(const struct node *n, const struct config *fresh, struct config_report *report)
 {
@@ -57,6 +72,8 @@ static bool check_listen(const struct node *n, const struct config *fresh, struc
 	if (!error && leaves_cluster_network(n, fresh))
 		error = "no other server is connected to an address in the setting listen; keep the present one beside "
 			"it";
+	if (!error && gives_up_fixed_port(n, fresh))
+		error = "port 0 changes at each start, so the other servers would lose this one; keep a fixed port";
 	if (!error || !listener_find_difference(n->face.listener, fresh->listen, fresh->listen_count, &unused))
 		return true;
 	config_error(report, "/listen", "%s", error);

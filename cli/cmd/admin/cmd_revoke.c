@@ -197,10 +197,27 @@ static void warn_of_last_admin(struct cli *c, const struct view_history *history
 			    "the system key and 'admin new'");
 }
 
+/* An ID that only a revocation names may itself be mistyped, so it must not make a full ID look wrong. */
+static int resolve_argument(struct cli *c, const json_t *admins, json_t **ret_ids)
+{
+	const bool is_full = peer_id_parse(bytes_str(c->argv[0]), &(struct peer_id){0}) == 0;
+	json_t *seen = json_array(), *a;
+	size_t i;
+	int code;
+
+	json_array_foreach (admins, i, a)
+		if (!is_full || out_number(a, "lists") > 0 || json_is_string(json_object_get(a, "valid_to")) ||
+			!json_is_true(json_object_get(a, "revoked")))
+			json_array_append(seen, a);
+	code = peer_select_from(c, seen, ret_ids);
+	json_decref(seen);
+	return code;
+}
+
 static int select_admin(struct cli *c, struct revoke_command *v)
 {
 	json_t *admins = collect_admins(v), *ids = NULL;
-	int code = peer_select_from(c, admins, &ids);
+	int code = resolve_argument(c, admins, &ids);
 	char id[PEER_ID_TEXT_SIZE];
 	struct peer_id system;
 

@@ -164,10 +164,16 @@ static int write_back(struct cli *c, const struct edit *e, struct bytes text)
 		"cannot write %s: %s", e->path, err_text(err));
 }
 
+/* p2posd reads the file again for this. */
+static json_t *check_next_start(struct cli *c)
+{
+	return reply_try(c, "node.check", json_pack("{s:s}", "operation", "upgrade"));
+}
+
 /* Only the node can tell, for example, that it cannot open the port in `metrics.listen`. */
 static void warn_of_next_start(struct cli *c)
 {
-	json_t *check = reply_try(c, "node.check", json_pack("{s:s}", "operation", "upgrade")), *entry;
+	json_t *check = check_next_start(c), *entry;
 	size_t i;
 
 	json_array_foreach (view_read_consequences(check), i, entry)
@@ -182,15 +188,15 @@ static int commit(struct cli *c, const struct edit *e, bool *ret_reloaded)
 	json_t *r = NULL;
 	int code = write_back(c, e, buf_bytes(&e->after));
 
-	*ret_reloaded = false;
 	if (code || !e->of_node)
 		return code;
 	code = rpc_call(c, "config.reload", NULL, 0, &r);
 	json_decref(r);
-	if (code)
-		(void)write_back(c, e, buf_bytes(&e->before)); /* the refusal has been told already */
-	else
-		*ret_reloaded = true;
+	*ret_reloaded = code == 0;
+	if (!code)
+		return 0;
+	(void)write_back(c, e, buf_bytes(&e->before)); /* the refusal has been told already */
+	json_decref(check_next_start(c)); /* otherwise the verdict would warn of the refused file for a while */
 	return code;
 }
 

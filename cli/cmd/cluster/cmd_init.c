@@ -231,6 +231,20 @@ static int find_again(struct cli *c, struct founding *f)
 	return 0;
 }
 
+/* The approval of a voter adds its address to the bundle, and a repeated run must not drop that. */
+static void keep_addresses(const char *path, struct admin_bundle *b)
+{
+	struct buf text = BUF_SECRET(BUNDLE_TEXT_MAX);
+	struct admin_bundle old = {0};
+
+	if (file_read(path, &text, NULL) == 0 && admin_bundle_parse(text_trim(buf_bytes(&text)), &old) == 0 &&
+		strcmp(old.cluster_id, b->cluster_id) == 0)
+		for (size_t i = 0; i < old.address_count; i++)
+			(void)admin_bundle_add_address(b, bytes_str(old.addresses[i]));
+	admin_bundle_deinit(&old);
+	buf_deinit(&text);
+}
+
 static int make_bundle(struct cli *c, struct founding *f, const char *dns, const json_t *reachable, json_t *result)
 {
 	char *path = secret_path(f->out, "admin.bundle");
@@ -242,6 +256,7 @@ static int make_bundle(struct cli *c, struct founding *f, const char *dns, const
 	text_copy(b.cluster_id, sizeof(b.cluster_id), bytes_str(f->cluster_id));
 	text_copy(b.bootstrap, sizeof(b.bootstrap),
 		bytes_str(dns ? dns : json_string_value(json_array_get(reachable, 0))));
+	keep_addresses(path, &b);
 	if (admin_bundle_print(&text, &b) == 0)
 		code = secret_write_line(c, path, buf_cstr(&text));
 	if (!code && cli_given(c, "show-bundle")) {

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which key a node runs with, which cluster its directory belongs to, and which snapshot is current."""
+import base64
 import json
 import pathlib
 import socket
@@ -117,6 +118,14 @@ class Mistakes(unittest.TestCase):
                 self.assertEqual((answer.code, "already founded the cluster 'demo'" in answer.err), (73, True), answer.err)
                 self.assertEqual({path: path.read_bytes() for path in keys.iterdir()}, before)
 
+    def test_a_repeated_init_keeps_the_addresses_in_the_bundle(self) -> None:
+        with Cluster(2) as c:
+            node = c.form()[0]
+            bundle = (node.dir / "admin/admin.bundle").read_text()
+            self.assertIn(f"/{c[1].port}/".encode(), base64.urlsafe_b64decode(bundle.strip().partition("//")[2] + "==="))
+            ctl("init", "--cluster", "demo", "--data-dir", node.dir)
+            self.assertEqual((node.dir / "admin/admin.bundle").read_text(), bundle)
+
     @runs("copy the ID again")
     def test_a_mistyped_peer_id_changes_nothing(self) -> None:
         def mistype(peer: str) -> str:
@@ -135,7 +144,8 @@ class Mistakes(unittest.TestCase):
             system = ctl("key", "show-id", revoke[1], "--field", "peer_id").out.strip()
             self.assertIn("is the system key", node.ctl("admin", "revoke", system, *revoke, "--yes", check=False).err)
             unknown = ctl("key", "generate", "--out", c.dir / "unknown.key", "--field", "peer_id").out.strip()
-            self.assertIn("never seen", node.ctl("admin", "revoke", unknown, *revoke, "--yes").err)
+            for peer in mistype(unknown), unknown:  # the first revocation must not block its correction
+                self.assertIn("never seen", node.ctl("admin", "revoke", peer, *revoke, "--yes").err)
             self.assertIn("signing requires the admin key", node.ctl("member", "re-sign", "--force", "--yes", check=False).err)
             node.ctl("admin", "revoke", admin, *revoke, "--yes")
             self.assertEqual(node.ctl("member", "re-sign", *sign, "--yes", check=False).code, 65)
@@ -274,7 +284,9 @@ class Mistakes(unittest.TestCase):
                 node.start()
                 wait_until("they are connected", lambda: node.state == other.state == "healthy")
                 refused = node.ctl("config", "set", "listen", '["172.30.9.1:4100"]', check=False)
+                self.assertNotIn("would not start", node.ctl("status", check=False).out)
                 self.assertEqual((refused.code, "keep the present one" in refused.err), (78, True), refused.err)
+            self.assertIn("keep a fixed port", node.ctl("config", "set", "listen", '["0.0.0.0:0"]', check=False).err)
             node.ctl("config", "set", "listen", json.dumps(["172.30.9.1:4100", node.listen]))
 
     @needs("netns")

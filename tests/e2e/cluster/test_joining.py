@@ -116,6 +116,7 @@ class Requests(unittest.TestCase):
         node.start()
         wait_until("the invitation is used", lambda: c[0].json("invite", "list")["invites"][0]["pending"])
         rename(c, node, "web2")
+        self.assertEqual(approve(c, "--invite", "").code, 64)
         c[0].ctl("member", "reject", node.peer_id)
         self.assertEqual(approve(c, "--invite", made["invite"]["id"]).code, 75)
 
