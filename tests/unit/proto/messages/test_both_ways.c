@@ -21,7 +21,7 @@ static void offer(struct rng *rng, struct texts *t)
 		v.name[0] = '~';
 	v.attributes = (struct file_attributes){.is_known = true, .kind = (enum file_kind)rng_below(rng, 3),
 		.has_mtime = true, .mtime_ns = rng_below(rng, INT64_MAX)};
-	assert_filled(v, FIELD(name), FIELD(size), FIELD(root), FIELD(attributes));
+	assert_filled(v, FIELD(name), FIELD(size), FIELD(root), FIELD(attributes), LOCAL_FIELD(is_pack));
 	assert_ok(file_offer_print(&t->meant, &v));
 	assert_ok(file_offer_parse(buf_bytes(&t->meant), &w));
 	file_attributes_parse(file_attributes_print(&v.attributes, type), &w.attributes);

@@ -273,7 +273,7 @@ static void assert_same_heartbeat(const struct heartbeat *a, const struct heartb
 {
 	assert_string_equal(a->cluster_id, b->cluster_id);
 	assert_true(peer_id_eq(&a->peer, &b->peer) && is_same_time(a->ts, b->ts) && is_same_signature(&a->sig, &b->sig));
-	assert_true(a->list == b->list && a->instance == b->instance);
+	assert_true(a->list == b->list && a->instance == b->instance && a->is_restored == b->is_restored);
 }
 
 static void heartbeat(struct rng *rng, struct texts *t)
@@ -282,7 +282,9 @@ static void heartbeat(struct rng *rng, struct texts *t)
 
 	v.list = coin(rng) ? (uint32_t)rng_u64(rng) : 0;
 	v.instance = coin(rng) ? (uint32_t)rng_u64(rng) : 0;
-	assert_filled(v, FIELD(cluster_id), FIELD(peer), FIELD(ts), FIELD(sig), FIELD(list), FIELD(instance));
+	v.is_restored = coin(rng);
+	assert_filled(v, FIELD(cluster_id), FIELD(peer), FIELD(ts), FIELD(sig), FIELD(list), FIELD(instance),
+		FIELD(is_restored));
 	assert_ok(heartbeat_print(&t->meant, &v));
 	assert_ok(heartbeat_parse(buf_bytes(&t->meant), &w, NULL));
 	assert_same_heartbeat(&v, &w);
