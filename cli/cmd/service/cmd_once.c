@@ -268,15 +268,20 @@ static int on_value(void *arg, const char *value)
 	return report_outcome(o, verdict, o->run);
 }
 
-/* Other servers may still wait for the result of such a run. A later date is a wrong clock. */
+/* A later date is a wrong clock. */
+static bool has_ended_meanwhile(const struct once *o, const struct job_run *run)
+{
+	const int64_t ended_ms = run->started_ms + run->duration_ms;
+
+	return ended_ms > o->invocation.invoked_ms && ended_ms <= wall_ms() + SKEW_MS;
+}
+
+/* Other servers may still wait for the result of such a run. */
 static bool has_run_meanwhile(const struct once *o, const struct job_runs *runs)
 {
-	for (size_t i = 0; i < runs->count; i++) {
-		const int64_t ended_ms = runs->at[i].started_ms + runs->at[i].duration_ms;
-
-		if (ended_ms > o->invocation.invoked_ms && ended_ms <= wall_ms() + SKEW_MS)
+	for (size_t i = 0; i < runs->count; i++)
+		if (has_ended_meanwhile(o, &runs->at[i]))
 			return true;
-	}
 	return false;
 }
 
@@ -306,6 +311,11 @@ static int dismiss_runs(struct once *o)
 {
 	if (o->runs.count == 0)
 		return out_fail(o->c, CLI_FAILED, LIST_HINT, "job '%s' has no recorded runs", o->name);
+	for (const struct job_run *r = o->runs.at; r < o->runs.at + o->runs.count; r++)
+		if (r->state == JOB_ENDED && r->exit_code != 0 && has_ended_meanwhile(o, r))
+			return out_fail(o->c, CLI_TEMPFAIL, LIST_HINT,
+				"nothing was dismissed, because job '%s' has failed while this command waited",
+				o->name);
 	job_dismiss(&o->runs, wall_ms());
 	return store_runs(o);
 }

@@ -408,6 +408,19 @@ class Once(unittest.TestCase):
         self.assertEqual(self.runners(), [first.name])
         self.assertEqual((self.finish(self.start(first, "--within", "1s"))[0], len(self.runners())), ([0], 2))
 
+    def test_a_failure_that_the_user_has_not_seen_is_not_dismissed(self):
+        first, second, _ = self.cluster
+        gate = self.cluster.dir / f"{self.job}.gate"
+        runner = self.start(first, "--key", "a", then=f"until test -e {gate}; do sleep 0.05; done; exit 3")
+        wait_until("it runs", self.runners)
+        with subprocess.Popen([P2POSCTL, "--socket", second.socket, "once", self.job, "--dismiss"], stderr=subprocess.PIPE,
+                              text=True) as dismiss:
+            self.assertIn("waiting until it no longer runs", dismiss.stderr.readline())
+            gate.touch()
+            self.assertIn("nothing was dismissed", dismiss.stderr.read())
+        self.assertEqual((dismiss.returncode, self.finish(runner)[0]), (75, [3]))
+        second.ctl("once", self.job, "--dismiss")
+
     def test_a_mistyped_rerun_keeps_the_outcome(self):
         self.assertEqual(self.finish(self.start(self.cluster[0], "--key", "a"))[0], [0])
         self.assertEqual(self.cluster[0].ctl("once", self.job, "--key", "a", "--rerun", "--", "no-such-program", check=False).code, 127)
