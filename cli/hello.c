@@ -10,11 +10,13 @@
 /* Returns the last word of a command that begins or ends maintenance, or NULL. */
 static const char *find_word(const struct cli *c)
 {
-	const char *words = c->command ? c->command->words : "";
+	static const char *const commands[] = {"can", "node drain", "node undrain", "service pause", "service resume",
+		"service stop", "service start", "service restart"};
 
-	if (strcmp(words, "node drain") == 0 || strcmp(words, "node undrain") == 0)
-		return words + strlen("node ");
-	return strcmp(words, "can") == 0 ? words : NULL;
+	for (size_t i = 0; c->command && i < sizeof(commands) / sizeof(commands[0]); i++)
+		if (strcmp(c->command->words, commands[i]) == 0)
+			return strchr(commands[i], ' ') ? strchr(commands[i], ' ') + 1 : commands[i];
+	return NULL;
 }
 
 json_t *hello_describe_caller(const struct cli *c)

@@ -120,13 +120,14 @@ struct service_lookup {
 		struct control *c, const struct validation_scope *scope, void (*on_done)(void *arg), void *arg);
 };
 
-#define DRAIN_SCRIPTS_MAX 16 /* that still run; a further one has only the request of its user */
+#define SCRIPTS_MAX 32 /* requests of scripts that still run; a further one counts only for its user */
 
-/* See daemon/api/cluster/drain_scripts.h. */
-struct drain_script {
+/* See scripts.h. */
+struct script {
 	pid_t pid;
 	bool relies;
-	char author[AUTHOR_TEXT_SIZE];
+	const char *state;
+	char subject[LEASE_NAME_SIZE], author[AUTHOR_TEXT_SIZE];
 };
 
 struct control_node {
@@ -213,7 +214,7 @@ struct control_node {
 	wall_t (*drained_at)(void *arg); /* WALL_ZERO: it is not drained */
 	struct author_list drain_users;  /* of the present drain, or of the one that is about to begin */
 	bool has_new_drain;              /* a drain has begun since the start */
-	struct drain_script drain_scripts[DRAIN_SCRIPTS_MAX];
+	struct script scripts[SCRIPTS_MAX];
 	char undrained_by[AUTHOR_TEXT_SIZE]; /* who has ended the last drain, or "" */
 
 	/* core_snapshot_in() with SNAPSHOT_LOCAL. The verdict is told once, now or later, also when

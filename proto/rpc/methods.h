@@ -46,7 +46,7 @@
 	X(RPC_HELLO, "rpc.hello", READER, "Show the server's version and this client's role",      \
 		(P(version, TEXT, MAY, "the client's version, to find outdated supervisors")          \
 		 P(user, TEXT, MAY, "from root only: the user behind sudo, who is then the author of operations") \
-		 P(script, UINT, MAY, "the process ID of the script that runs this client; its drain lasts while it runs") \
+		 P(script, UINT, MAY, "the process ID of the script that runs this client, whose drain, pause or stop then lasts") \
 		 P(process, UINT, MAY, "the process ID that the script has given to this client")), ()) \
 	X(RPC_LIST, "rpc.list", READER, "List all methods", (), ())                                \
 	X(RPC_DESCRIBE, "rpc.describe", READER, "Describe a method: its role, parameters, result and errors", \

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "daemon/api/cluster/drain_run.h"
-#include "daemon/api/cluster/drain_scripts.h"
+#include "daemon/control/scripts.h"
 #include "daemon/api/cluster/entry_facts.h"
 #include "daemon/api/cluster/join_string.h"
 #include "daemon/api/cluster/node_status.h"
@@ -205,7 +205,7 @@ static bool note_drain_user(struct call *c, bool *ret_is_new)
 	if (!is_drained(n) && !control->plain_drain && !drain_run_is_running(control)) {
 		n->drain_users.text[0] = n->undrained_by[0] = '\0';
 		n->has_new_drain = true;
-		memset(n->drain_scripts, 0, sizeof(n->drain_scripts));
+		scripts_forget(c, SCRIPT_DRAIN);
 	} else if (call_flag(c, "borrow") || call_flag(c, "permanent")) { /* these callers will not undrain */
 		return true;
 	}
@@ -236,7 +236,7 @@ static struct answer *drain_node(struct call *c)
 		return refused;
 	if (!note_drain_user(c, &is_new_user))
 		return call_fail(c, RPC_ERR_BUSY, "the drain of this node has no room for another user");
-	new_script = drain_scripts_join(c);
+	new_script = scripts_join(c, SCRIPT_DRAIN);
 	restart_turn_pass(c); /* a drain takes its own turn */
 	if (waits || (!call_flag(c, "force") && drain_run_is_immediate(call_client(c)->control)))
 		return drain_run_join(c, is_new_user, new_script);
@@ -260,11 +260,10 @@ struct answer *do_NODE_UNDRAIN(struct call *c)
 {
 	struct control_node *n = call_client(c)->control->node;
 	enum author_leave result = AUTHOR_LEAVE_ENDS;
-	const pid_t other = is_drained(n) && !call_flag(c, "force") ? drain_scripts_leave(c) : 0;
+	struct answer *refused = is_drained(n) ? scripts_leave(c, SCRIPT_DRAIN) : NULL;
 
-	if (other)
-		return call_fail_with(c, RPC_ERR_BUSY, NULL, "to override every user: --force",
-			"your part has ended, but process %d has drained this node too, and still runs", (int)other);
+	if (refused)
+		return refused;
 	if (is_drained(n) && !call_flag(c, "force"))
 		result = author_list_leave(&n->drain_users, call_author(c), may_be_boot_unit(c));
 	if (result != AUTHOR_LEAVE_ENDS) {

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/api/cluster/drain_scripts.h"
+#include "daemon/control/scripts.h"
 #include "daemon/control/client.h"
 #include "daemon/control/facts.h"
 #include "daemon/control/server.h"
@@ -113,7 +113,7 @@ static json_t *encode_failure(const struct drain_run *r)
 /* The last user stays in the list, because only an undrain ends the drain. */
 static void withdraw_user(struct control_node *n, const char *user, pid_t script)
 {
-	drain_scripts_withdraw(n, script);
+	scripts_withdraw(n, script, SCRIPT_DRAIN);
 	if (!user[0])
 		return;
 	(void)author_list_leave(&n->drain_users, user, false);

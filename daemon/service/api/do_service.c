@@ -5,6 +5,7 @@
 #include "daemon/api/dispatch.h"
 #include "daemon/service/api/service_clients.h"
 #include "daemon/service/api/service_status.h"
+#include "daemon/control/scripts.h"
 #include "daemon/control/client.h"
 #include "daemon/control/events.h"
 #include "daemon/control/facts.h"
@@ -187,6 +188,17 @@ static struct users change_users(struct call *c, const struct record *current, b
 	return u;
 }
 
+/* Returns the error if the call must not end the state. */
+static struct answer *change_scripts(struct call *c, const struct record *current, bool on, struct script_state state)
+{
+	if (!current)
+		scripts_forget(c, state);
+	if (!on)
+		return scripts_leave(c, state);
+	(void)scripts_join(c, state);
+	return NULL;
+}
+
 /* A restart would interrupt the work for which others have paused or stopped the service. */
 static bool has_other_request(struct call *c, const struct record *state, struct author_list *ret)
 {
@@ -217,6 +229,9 @@ static struct answer *set_paused(struct call *c, bool on)
 		return refused;
 	if (!registry_get(node_read_services(n), name, loop_now(n->loop), &v))
 		return refuse_unknown(c, name);
+	refused = change_scripts(c, v.pause, on, (struct script_state){"paused", name});
+	if (refused)
+		return refused;
 	users = change_users(c, v.pause, on);
 	if (users.is_full)
 		return refuse_user(c);
@@ -360,6 +375,9 @@ static struct answer *give_order(struct call *c, enum order_kind kind, json_t *w
 		return operation_refuse_end(c, AUTHOR_LEAVE_FOREIGN, &users.list, name, "paused");
 	if (kind == ORDER_RESTART && has_other_request(c, v.stop, &users.list))
 		return operation_refuse_end(c, AUTHOR_LEAVE_FOREIGN, &users.list, name, "stopped");
+	refused = change_scripts(c, v.stop, kind == ORDER_STOP, (struct script_state){"stopped", name});
+	if (refused)
+		return refused;
 	users = change_users(c, v.stop, kind == ORDER_STOP);
 	if (users.is_full)
 		return refuse_user(c);

@@ -161,12 +161,12 @@ class Authors(unittest.TestCase):
                 screen.press(f"{answer}\r")
                 self.assertEqual(screen.end(), code)
 
-    def test_a_script_does_not_end_the_drain_or_the_turn_of_one_that_still_runs(self) -> None:
+    def test_a_script_does_not_end_the_request_or_the_turn_of_one_that_still_runs(self) -> None:
         a, b, _ = self.cluster
 
         def start(first: str, last: str = "true") -> subprocess.Popen[str]:
             ask = f"timeout 600 {P2POSCTL} -q --socket {a.socket}"
-            script = self.enterContext(subprocess.Popen(["sh", "-c", f"{ask} {first}; echo $?; read -r _; exec {last.replace('ASK', ask)}"],
+            script = self.enterContext(subprocess.Popen(["sh", "-c", f"{ask} {first} >&2; echo $?; read -r _; exec {last.replace('ASK', ask)}"],
                                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
             self.assertEqual(script.stdout.readline(), "0\n")
             return script
@@ -175,8 +175,10 @@ class Authors(unittest.TestCase):
             script.communicate("\n")
             return script.returncode
 
-        for order in (0, 1), (1, 0):
-            scripts = [start("node drain --wait", "ASK node undrain") for _ in order]
+        Service(self, "shop").add(self.cluster[2], "running")
+        for order, begin, end in (((0, 1), "node drain --wait", "node undrain"), ((1, 0), "node drain", "node undrain"),
+                                  ((1, 0), "service stop shop", "service start shop"), ((0, 1), "service pause shop", "service resume shop")):
+            scripts = [start(begin, f"ASK {end}") for _ in order]
             self.assertEqual([finish(scripts[i]) for i in order], [75, 0])
         self.assertEqual(finish(start("node drain --wait")), 0)  # it has ended, so the next one is its repetition
         self.assertEqual(finish(start("node drain --wait", "ASK node undrain")), 0)
