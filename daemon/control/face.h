@@ -120,7 +120,7 @@ struct service_lookup {
 		struct control *c, const struct validation_scope *scope, void (*on_done)(void *arg), void *arg);
 };
 
-#define SCRIPTS_MAX 32 /* requests of scripts that still run; a further one counts only for its user */
+#define SCRIPTS_MAX 32 /* requests of scripts; a further one counts only for its user */
 
 /* See scripts.h. */
 struct script {

@@ -36,14 +36,26 @@ void scripts_forget(const struct call *c, struct script_state state)
 			s->pid = 0;
 }
 
+/* A script that has exited and still relies on its state gives way last. Returns NULL if all scripts run. */
+static struct script *find_slot(const struct call *c)
+{
+	struct script *found = NULL;
+
+	for (struct script *s = get_scripts(c); s < get_scripts(c) + SCRIPTS_MAX; s++) {
+		if (client_script_runs(s->pid))
+			continue;
+		if (!s->pid || !s->relies)
+			return s;
+		found = s;
+	}
+	return found;
+}
+
 pid_t scripts_join(const struct call *c, struct script_state state)
 {
 	struct script *own = find_script(c, state);
 
-	for (struct script *s = get_scripts(c); s < get_scripts(c) + SCRIPTS_MAX && !own; s++) {
-		if (client_script_runs(s->pid))
-			continue;
-		own = s;
+	if (!own && call_client(c)->script && (own = find_slot(c))) {
 		*own = (struct script){.pid = call_client(c)->script, .state = state.name};
 		(void)text_copy(own->subject, sizeof(own->subject), bytes_str(state.subject));
 		(void)text_copy(own->author, sizeof(own->author), bytes_str(call_author(c)));
@@ -65,13 +77,16 @@ struct answer *scripts_leave(struct call *c, struct script_state state)
 {
 	struct script *own = call_flag(c, "force") ? NULL : find_script(c, state);
 
+	for (struct script *s = get_scripts(c); s < get_scripts(c) + SCRIPTS_MAX && !own; s++)
+		if (has_same_request(s, c, state)) /* the call ends it for all of them */
+			s->pid = 0;
 	if (!own)
 		return NULL;
 	own->relies = false;
 	for (const struct script *s = get_scripts(c); s < get_scripts(c) + SCRIPTS_MAX; s++)
-		if (s->relies && has_same_request(s, c, state) && client_script_runs(s->pid))
+		if (s->relies && has_same_request(s, c, state))
 			return call_fail_with(c, RPC_ERR_BUSY, NULL, "to override every user: --force",
-				"your part has ended, but process %d has %s %s too, and still runs", (int)s->pid,
-				state.name, state.subject);
+				"your part has ended, but process %d has %s %s too", (int)s->pid, state.name,
+				state.subject);
 	return NULL;
 }

@@ -161,7 +161,7 @@ class Authors(unittest.TestCase):
                 screen.press(f"{answer}\r")
                 self.assertEqual(screen.end(), code)
 
-    def test_a_script_does_not_end_the_request_or_the_turn_of_one_that_still_runs(self) -> None:
+    def test_a_script_does_not_end_the_request_or_the_turn_of_another(self) -> None:
         a, b, _ = self.cluster
 
         def start(first: str, last: str = "true") -> subprocess.Popen[str]:
@@ -180,11 +180,10 @@ class Authors(unittest.TestCase):
                                   ((1, 0), "service stop shop", "service start shop"), ((0, 1), "service pause shop", "service resume shop")):
             scripts = [start(begin, f"ASK {end}") for _ in order]
             self.assertEqual([finish(scripts[i]) for i in order], [75, 0])
-        self.assertEqual(finish(start("node drain --wait")), 0)  # it has ended, so the next one is its repetition
-        self.assertEqual(finish(start("node drain --wait", "ASK node undrain")), 0)
-        idle = start("node drain --wait")
+        self.assertEqual(finish(start("node drain --wait")), 0)  # as over SSH
+        for _ in range(34):  # more than p2posd remembers
+            self.assertEqual(finish(start("node drain", "ASK node undrain")), 75)
         a.ctl("node", "undrain")
-        finish(idle)
         restarting = start("can restart")
         self.assertEqual(finish(start("node drain --wait", "ASK node undrain")), 0)
         self.assertEqual(b.ctl("can", "restart", "--hold=0", check=False).code, 1)
