@@ -355,8 +355,8 @@ static bool may_confirm(const struct core *c, mono_t now)
 	const size_t voters = snapshot_voter_count(&c->members.held);
 	bool is_compared = is_sole_voter(c);
 
-	if (duplicates_has(
-		    &c->duplicates, &c->self)) /* its original runs, and keeps its vote while this node has none */
+	/* The other machine keeps its vote only while this one has none. */
+	if (duplicates_has(&c->duplicates, &c->self))
 		return false;
 	if (c->restore.witness == RESTORE_WITNESS_NONE)
 		return false;

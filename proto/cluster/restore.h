@@ -10,8 +10,9 @@
  *                   +-------------------------------------+ a peer shows a change that this node has missed
  *
  * An unconfirmed node is degraded and does not vote. It stays so while it lacks a snapshot that a peer has shown, or
- * while another machine uses its key. A forced change, or the removal of this node, leads to NONE from both states. The state survives a restart.
- * Only a sole voter watches for more than an hour, or for more than one round after a restart.
+ * while another machine uses its key. A forced change, or the removal of this node, leads to NONE from both states. The
+ * state survives a restart. Only a sole voter watches for more than an hour, or for more than one round after a
+ * restart.
  *
  * A sole voter is its own quorum, so that quorum is no evidence. It is *alone*, and stays UNCONFIRMED, until a member
  * shows the same snapshot or the operator confirms it.
