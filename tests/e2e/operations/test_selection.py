@@ -81,4 +81,4 @@ class Gate(unittest.TestCase):
         self.assertEqual(self.list_repeated("web/built/index.html"), {*packages, "slow-web"})
         self.assertEqual(self.list_repeated("docs/concepts/availability.md"), {*packages, "fresh-booted"})
         self.assertEqual(self.list_repeated("docs/guides/provisioning.md"), {*packages, "fresh-booted", "guides"})
-        self.assertEqual(self.list_repeated("proto/lease/leases.c"), set(run_stages("echo $RELEASE")) - {"build", "large-model"})
+        self.assertEqual(self.list_repeated("proto/lease/leases.c"), set(run_stages("echo $RELEASE")) - {"build", "model", "large-model"})
