@@ -7,7 +7,7 @@
 
 #include "daemon/store/msgdb_private.h"
 #include "proto/base/number.h"
-#include "proto/messages/scan.h"
+#include "proto/base/scan.h"
 
 struct order_key {
 	enum msgdb_record_kind kind;

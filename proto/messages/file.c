@@ -8,7 +8,7 @@
 #include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/keys/pb.h"
-#include "proto/messages/scan.h"
+#include "proto/base/scan.h"
 #include "proto/multi/varint.h"
 
 enum {

@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "proto/base/err.h"
-#include "proto/messages/scan.h"
+#include "proto/base/scan.h"
 
 static_assert(FILE_PACK_BYTES_MAX <= FILE_PIECE_BYTES, "a file of a pack has at most one piece");
 

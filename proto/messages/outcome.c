@@ -7,7 +7,7 @@
 #include "proto/base/number.h"
 #include "proto/base/text.h"
 #include "proto/messages/file_pack.h"
-#include "proto/messages/scan.h"
+#include "proto/base/scan.h"
 
 #define BACKOFF_MS_MIN   1000
 #define BACKOFF_MS_MAX   60000

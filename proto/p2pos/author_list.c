@@ -4,22 +4,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/base/scan.h"
+
 /* These two lines are shorter than that of any author, so that they always fit in its place. */
 #define SYSTEM_HAS_LEFT  "-"
 #define REASON_HAS_ENDED "=" /* a user has ended one of several requests */
 
-static struct bytes take_until(struct bytes *rest, char separator)
-{
-	const uint8_t *end = memchr(rest->at, separator, rest->len);
-	const struct bytes part = end ? bytes_head(*rest, (size_t)(end - rest->at)) : *rest;
-
-	*rest = bytes_from(*rest, part.len + 1);
-	return part;
-}
-
 static struct author parse_line(struct bytes line, struct peer_id *server)
 {
-	const struct author a = author_parse(take_until(&line, '\t'));
+	const struct author a = author_parse(scan_until(&line, '\t'));
 	struct peer_id id;
 
 	if (server && a.name.len && line.len && peer_id_parse(line, &id) == 0)
@@ -30,7 +23,7 @@ static struct author parse_line(struct bytes line, struct peer_id *server)
 bool author_list_next(struct bytes *rest, struct author *ret, struct peer_id *server)
 {
 	while (rest->len > 0) {
-		*ret = parse_line(take_until(rest, '\n'), server);
+		*ret = parse_line(scan_until(rest, '\n'), server);
 		if (ret->name.len)
 			return true;
 	}
@@ -51,7 +44,7 @@ static bool add_line(struct author_list *l, struct bytes line)
 static const uint8_t *find_request(const struct author_list *l, struct bytes name, struct bytes reason)
 {
 	for (struct bytes rest = bytes_str(l->text); rest.len > 0;) {
-		const struct bytes line = take_until(&rest, '\n');
+		const struct bytes line = scan_until(&rest, '\n');
 		const struct author a = parse_line(line, NULL);
 
 		if (bytes_eq(a.name, name) && bytes_eq(a.reason, reason))
@@ -72,7 +65,7 @@ static struct others find_others(const struct author_list *l, struct bytes name,
 	struct others o = {0};
 
 	for (struct bytes rest = bytes_str(l->text); rest.len > 0;) {
-		const struct bytes line = take_until(&rest, '\n'), other = parse_line(line, NULL).name;
+		const struct bytes line = scan_until(&rest, '\n'), other = parse_line(line, NULL).name;
 
 		if (line.at == own)
 			continue;

@@ -14,7 +14,7 @@
 #include "cli/ui/out.h"
 #include "cli/ui/progress.h"
 #include "proto/messages/outcome.h"
-#include "proto/messages/scan.h"
+#include "proto/base/scan.h"
 #include "proto/view/file.h"
 #include "proto/view/peer.h"
 

@@ -17,7 +17,7 @@
 #include "proto/base/text.h"
 #include "proto/messages/archive.h"
 #include "proto/messages/file_pack.h"
-#include "proto/messages/scan.h"
+#include "proto/base/scan.h"
 
 #define SPOOL_TIMEOUT_MS (10 * 60000) /* spooling gigabytes on a slow disk takes minutes */
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/base/number.h"
+#include "proto/base/scan.h"
 #include "proto/base/text.h"
 #include "proto/service/job/job_schedule.h"
 
@@ -141,16 +142,6 @@ static void evict_run(struct job_runs *runs)
 
 /* ---- the text ---- */
 
-/* Removes the part before the first `separator` from `text`, and returns it. */
-static struct bytes cut(struct bytes *text, char separator)
-{
-	const uint8_t *end = text->len ? memchr(text->at, separator, text->len) : NULL;
-	struct bytes part = bytes_of(text->at, end ? (size_t)(end - text->at) : text->len);
-
-	*text = end ? bytes_from(*text, part.len + 1) : BYTES_NONE;
-	return part;
-}
-
 static bool parse_number(struct bytes text, int64_t max, int64_t *ret)
 {
 	uint64_t n;
@@ -220,7 +211,7 @@ static bool parse_run(struct bytes line, struct job_runs *runs)
 	unsigned state = 0;
 
 	for (size_t i = 0; i < FIELDS; i++)
-		f[i] = cut(&line, ' ');
+		f[i] = scan_until(&line, ' ');
 	while (state <= JOB_UNKNOWN && !bytes_eq(f[2], bytes_str(state_names[state])))
 		state++;
 	if (!lease_name_is_valid(f[0]) || !text_copy(ret->key, JOB_KEY_SIZE, f[0]) || state > JOB_UNKNOWN ||
@@ -232,7 +223,7 @@ static bool parse_run(struct bytes line, struct job_runs *runs)
 	ret->exit_code = (int)exit_code;
 	ret->failures = (int)failures;
 	while (line.len > 0)
-		if (!parse_optional_field(cut(&line, ' '), ret, runs))
+		if (!parse_optional_field(scan_until(&line, ' '), ret, runs))
 			return false;
 	if (strcmp(ret->key, FORGOTTEN_KEY) != 0)
 		return true;
@@ -247,7 +238,7 @@ bool job_runs_parse(struct bytes text, struct job_runs *ret)
 {
 	*ret = (struct job_runs){0};
 	while (text.len > 0)
-		if (ret->count == JOB_RUNS_MAX || !parse_run(cut(&text, '\n'), ret))
+		if (ret->count == JOB_RUNS_MAX || !parse_run(scan_until(&text, '\n'), ret))
 			return false;
 	return true;
 }

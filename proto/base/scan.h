@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* scan.h: reads fixed text from the front of a byte string. Like number_take(), it advances `in` and returns true,
  * or leaves it unchanged and returns false. */
-#ifndef P2POS_MESSAGES_SCAN_H
-#define P2POS_MESSAGES_SCAN_H
+#ifndef P2POS_BASE_SCAN_H
+#define P2POS_BASE_SCAN_H
 
 #include "proto/base/buf.h"
 
