@@ -217,10 +217,10 @@ class Once(unittest.TestCase):
                 removed.stop()
                 removed.start()
 
-    def start_gated(self, node: Node, *options: str) -> subprocess.Popen[str]:
+    def start_gated(self, node: Node, *options: str, code: int = 0) -> subprocess.Popen[str]:
         """Returns a job that runs until `self.gate` exists."""
         self.gate = pathlib.Path(f"{self.log}.gate")
-        runner = self.start(node, *options, then=f"until test -e {self.gate}; do sleep 0.05; done; echo done >>{self.log}")
+        runner = self.start(node, *options, then=f"until test -e {self.gate}; do sleep 0.05; done; echo done >>{self.log}; exit {code}")
         wait_until("the job runs", self.runners)
         return runner
 
@@ -410,13 +410,11 @@ class Once(unittest.TestCase):
 
     def test_a_failure_that_the_user_has_not_seen_is_not_dismissed(self):
         first, second, _ = self.cluster
-        gate = self.cluster.dir / f"{self.job}.gate"
-        runner = self.start(first, "--key", "a", then=f"until test -e {gate}; do sleep 0.05; done; exit 3")
-        wait_until("it runs", self.runners)
+        runner = self.start_gated(first, "--key", "a", code=3)
         with subprocess.Popen([P2POSCTL, "--socket", second.socket, "once", self.job, "--dismiss"], stderr=subprocess.PIPE,
                               text=True) as dismiss:
             self.assertIn("waiting until it no longer runs", dismiss.stderr.readline())
-            gate.touch()
+            self.gate.touch()
             self.assertIn("nothing was dismissed", dismiss.stderr.read())
         self.assertEqual((dismiss.returncode, self.finish(runner)[0]), (75, [3]))
         second.ctl("once", self.job, "--dismiss")
